@@ -145,11 +145,8 @@ function sinkOf({ connection, topic, to = [] }: FlowFlags): Record<string, unkno
     if (key === undefined) throw usage(`--to: expected KEY=VALUE, got ${entry}`);
     const value = /^(?:true|false|null|0|[1-9]\d*)$/.test(text) ? (JSON.parse(text) as unknown) : text;
     // For other keys, a list in brackets is an expression.
-    if (key === "upsert")
-      sink[key] = text
-        .replace(/^\[(.*)\]$/, "$1")
-        .split(",")
-        .map((column) => column.trim());
+    const [, columns] = /^upsert=\[(.*)\]$/.exec(entry) ?? [];
+    if (columns !== undefined) sink[key] = columns.split(",").map((column) => column.trim());
     else sink[key] = inner === undefined ? value : { ...(sink[key] as object | undefined), [inner]: value };
   }
   return sink;

@@ -70,11 +70,11 @@ export function addFlowModelRoute(
           await change(flow, { step: null, draft, action: "replace", content: yaml }, reply);
         });
       } finally {
-        const used = flowDocumentsIn(directory).map((file) => file.path);
+        const used = new Set(flowDocumentsIn(directory).map((file) => file.path));
         // An interrupted update may have left a copy too.
         const copies = readdirSync(directory).filter((file) => isStagedModel(flow, file));
         for (const copy of copies.map((file) => resolve(directory, file)))
-          if (!used.includes(copy)) await swapModuleFile(broker, { noun: "flow", path: copy }, null);
+          if (!used.has(copy)) await swapModuleFile(broker, { noun: "flow", path: copy }, null);
       }
       return reply.code(204).send();
     },

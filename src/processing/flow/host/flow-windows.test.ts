@@ -127,6 +127,24 @@ describe("a window of a length", () => {
     assert.deepEqual(setup.results, [20]);
   });
 
+  it("counts a null that its value cannot convert as unparsable", async () => {
+    await using setup = new Setup([{ window: { length: 2, value: "double(payload)" } }]);
+    await setup.send([1, null, "null", "2"]);
+    const { unparsable, deadLetters } = setup.flow.read();
+    assert.deepEqual([setup.results, unparsable, deadLetters], [[[1, 2]], 1, 1]);
+  });
+
+  for (const [steps, result] of [
+    [[], "window[1].end - window[0].begin"],
+    [[{ select: { a: "window[0]", b: "window[1]" } }], "b.end - a.begin"],
+  ] as const) {
+    it(`takes both kinds of readings that a condition pairs for ${result}`, async () => {
+      await using setup = new Setup([{ window: { length: 2 } }, ...steps, { where: `${result} > 0` }], result);
+      await setup.send([{ begin: 1 }, { end: 3 }, { begin: 4 }, { end: 9 }]);
+      assert.deepEqual([setup.results, setup.flow.read().deadLetters], [[2, 5], 0]);
+    });
+  }
+
   it("takes a repeated id with another value or part", async () => {
     await using setup = new Setup([
       { for_each: "payload.v" },

@@ -159,7 +159,7 @@ export class FlowSteps {
     const compile = (place: string, text: ExpressionText, type?: "bool"): Expression => {
       const expression = located(place, () => expressions.compile(String(text), type));
       model?.readers.push([place, expression]);
-      windowed?.step.check.addReader(expression, expressions);
+      windowed?.step.check.addReader(expression, expressions, type === "bool" ? "condition" : "value");
       if (windowed?.payload === "window") located(place, () => checkAfterTimeWindow(expression));
       return expression;
     };
@@ -234,11 +234,8 @@ export class FlowSteps {
       if (step.model !== undefined) {
         const [place, { input = "" }] = [`steps.${index}.input`, step];
         const compiled = typeof input === "object" ? compileAll(place, input) : compile(place, input);
-        model = new ModelStep(
-          step,
-          { input: compiled, earlier: steps.slice(0, index) },
-          dependenciesOf(options, index),
-        );
+        const earlier = steps.slice(0, index);
+        model = new ModelStep(step, { input: compiled, earlier }, dependenciesOf(options, index));
         if (windowed?.payload !== "select") windowed?.step.check.models.push(model);
         define(...names, ...outputVariables);
         return { place: `steps.${index}.model`, kind: "model", model };

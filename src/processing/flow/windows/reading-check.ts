@@ -13,7 +13,7 @@ import {
 } from "../../rules/mod.ts";
 import type { ModelStep } from "../steps/model-step.ts";
 import type { StepMessage } from "../steps/step-message.ts";
-import { codeOf } from "../steps/unparsable.ts";
+import { codeOf, isMissingKey } from "../steps/unparsable.ts";
 
 type Syntax = Expression["syntax"];
 
@@ -44,7 +44,9 @@ const aggregates: ReadonlySet<string> = new Set(["sum", "min", "max", "mean", "m
 interface Stage {
   /** The variables that depend on the window. */
   readonly derived: readonly string[];
-  /** Compiles only the expressions that depend on nothing else. */
+  /** The derived variables that depend on a position in the window. */
+  readonly positional: readonly string[];
+  /** Compiles only the expressions that depend on nothing but the window. */
   readonly pure: Expressions;
   readonly parts: Part[];
   selected: readonly (readonly [name: string, value: Expression])[];
@@ -54,15 +56,18 @@ interface Stage {
 interface Part {
   readonly kind: "pure" | "mixed" | "operand";
   readonly expression: Expression;
+  /** A condition on a position is false for a reading without its key, which another position may need. */
+  readonly mayLackKey: boolean;
 }
 
 /** Decides whether the steps after a window can use a reading. */
 export class ReadingCheck {
   readonly models: ModelStep[] = [];
   readonly #length: number | null;
-  #stage = stageOf(["window"], ["window"]);
+  #stage = stageOf(["window"], ["window"], []);
   readonly #stages = [this.#stage];
   #hasParts = false;
+  #hasCondition = false;
   /** By the JSON of a reading, with 0 for each number. */
   readonly #forms = new Map<string, Form>();
   /** The most frequent form that the steps can use. */
@@ -76,12 +81,15 @@ export class ReadingCheck {
   }
 
   /** Call for each later expression. @param scope has compiled the expression */
-  addReader({ text, syntax }: Expression, scope: Expressions): void {
+  addReader({ text, syntax }: Expression, scope: Expressions, role: "condition" | "value"): void {
     const { derived, pure, parts } = this.#stage;
     const isDerived = (node: Syntax): boolean => variablesOf(node).some((name) => derived.includes(name));
-    const add = (kind: Part["kind"], { range }: Syntax): boolean => {
+    const add = (kind: Part["kind"], node: Syntax): boolean => {
+      const [{ range }, isPositional] = [node, readsPosition(node, this.#stage)];
+      // An earlier condition may admit only one kind of reading at each position, such as a start and a stop.
+      if (isPositional && this.#hasCondition) return false;
       const expression = compiledIn(kind === "pure" ? pure : scope, text.slice(range.start, range.end));
-      if (expression !== null) parts.push({ kind, expression });
+      if (expression !== null) parts.push({ kind, expression, mayLackKey: isPositional && role === "condition" });
       return expression !== null;
     };
     const visit = (node: Syntax): void => {
@@ -94,6 +102,7 @@ export class ReadingCheck {
     for (const node of nodesOf(syntax).filter((each) => each.op === "call" && aggregates.has(each.args[0])))
       for (const operand of childrenOf(node)) if (operand.op !== "list" && isDerived(operand)) add("operand", operand);
     this.#hasParts ||= parts.length > 0;
+    this.#hasCondition ||= role === "condition";
   }
 
   /** Call for each later `select`, after {@link addReader} for its fields. */
@@ -101,8 +110,9 @@ export class ReadingCheck {
     const stage = this.#stage;
     const derived = fields.filter(([, { variables }]) => variables.some((name) => stage.derived.includes(name)));
     const pure = derived.filter(([, { text }]) => compiledIn(stage.pure, text) !== null).map(([name]) => name);
+    const positional = derived.flatMap(([name, { syntax }]) => (readsPosition(syntax, stage) ? [name, "payload"] : []));
     stage.selected = fields;
-    this.#stage = stageOf(["payload", ...derived.map(([name]) => name)], pure);
+    this.#stage = stageOf(["payload", ...derived.map(([name]) => name)], pure, positional);
     this.#stages.push(this.#stage);
   }
 
@@ -147,7 +157,7 @@ export class ReadingCheck {
     const earlier = latest ?? (this.#length === null ? usual : undefined);
     if (earlier === undefined || value.split("[").length === usual?.split("[").length) return;
     const window = this.#copiesOf(value).with(0, (parseJson(`[${earlier}]`) as unknown[]).at(-1));
-    for (const [expression, names] of this.#partsOn("operand", window, message)) {
+    for (const [{ expression }, names] of this.#partsOn("operand", window, message)) {
       const list = valueOf(expression, names);
       if (Array.isArray(list) && typeof list[0] === "number" && Array.isArray(list.at(-1)))
         throw withSummary(new TypeError("expected a number as in the earlier readings, got a list"));
@@ -175,14 +185,14 @@ export class ReadingCheck {
   }
 
   /** Yields the parts of a kind, each with the variables that it would have for this window. */
-  *#partsOn(kind: Part["kind"], window: readonly unknown[], given: StepMessage): Generator<[Expression, MessageNames]> {
+  *#partsOn(kind: Part["kind"], window: readonly unknown[], given: StepMessage): Generator<[Part, MessageNames]> {
     let message = given.withVariables({ window });
     let failed: readonly string[] = [];
     const hasValue = (name: string): boolean => !failed.includes(name);
     for (const { parts, selected } of this.#stages) {
       const { names } = message;
-      for (const { kind: own, expression } of parts)
-        if (own === kind && expression.variables.every(hasValue)) yield [expression, names];
+      for (const part of parts)
+        if (part.kind === kind && part.expression.variables.every(hasValue)) yield [part, names];
       const values = selected.map(([name, expression]) => [name, valueOf(expression, names)] as const);
       failed = values.flatMap(([name, value]) => (value === undefined ? [name, "payload"] : []));
       message = message.select(Object.fromEntries(values));
@@ -192,10 +202,11 @@ export class ReadingCheck {
   #errorIn(kind: Part["kind"], window: readonly unknown[], message: StepMessage): unknown {
     // A sample may differ from a real window in its length, but not in the length of a reading.
     const codes = Array.isArray(window[0]) ? ["no_such_key", "list_lengths_differ"] : ["no_such_key"];
-    for (const [part, names] of this.#partsOn(kind, window, message)) {
+    for (const [{ expression: part, mayLackKey }, names] of this.#partsOn(kind, window, message)) {
       try {
         part.evaluate(names);
       } catch (error) {
+        if (mayLackKey && isMissingKey(error)) continue;
         // Other errors, such as a division by zero, come from the equal readings of the sample.
         if (isWrongType(error) || codes.includes(codeOf(error)) || lacksElement(error, part, window, names))
           return error;
@@ -210,8 +221,22 @@ export class ReadingCheck {
   }
 }
 
-function stageOf(derived: readonly string[], pure: readonly string[]): Stage {
-  return { derived, pure: new Expressions({ names: pure, unavailable: namesOfMessage }), parts: [], selected: [] };
+function stageOf(derived: readonly string[], pure: readonly string[], positional: readonly string[]): Stage {
+  return {
+    derived,
+    positional,
+    pure: new Expressions({ names: pure, unavailable: namesOfMessage }),
+    parts: [],
+    selected: [],
+  };
+}
+
+function readsPosition(root: Syntax, { derived, positional }: Stage): boolean {
+  return nodesOf(root).some((node) =>
+    node.op === "id"
+      ? positional.includes(node.args)
+      : node.op === "[]" && variablesOf(node.args[0]).some((name) => derived.includes(name)),
+  );
 }
 
 function isBranching({ op }: Syntax): boolean {

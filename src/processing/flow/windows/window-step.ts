@@ -1,7 +1,7 @@
 // The `window` step, which gives later steps the last readings of a device, or its readings in a period of time.
 import { isObject, type Logger, memoryFraction, parseJson, withSummary } from "../../../foundation/base/mod.ts";
 import { localName, qualified } from "../../../foundation/protocol/mod.ts";
-import { type Expression, plainValue } from "../../rules/mod.ts";
+import { type Expression, isCausedByNull, plainValue } from "../../rules/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import type { ExpressionText, WindowDefinition } from "../definition/flow-definition.ts";
 import { isRetry } from "../retry-envelope.ts";
@@ -154,17 +154,29 @@ export class WindowStep {
       this.#table.forgetTenant(this.#step, this.#deletions.shift()?.tenant ?? "");
   }
 
-  /** Returns the window that the reading completes, in JSON, or null. */
-  #enter(message: StepMessage, skip: WindowRejections["skip"]): string | null {
-    const value = jsonOf(this.#value, message, this.#valueCharactersMax);
-    const error = this.check.errorOf(value, message);
-    if (error !== null) {
-      const filled = value.replaceAll(/(?<=[:,[])null\b/g, "0");
-      const isMissing = value === "null" || (filled !== value && this.check.errorOf(filled, message) === null);
-      if (!isMissing) throw error as Error;
+  /** Returns the reading in JSON, or null if it is missing. @throws Error if the flow cannot use it otherwise */
+  #valueOf(message: StepMessage, skip: WindowRejections["skip"]): string | null {
+    let value: string;
+    try {
+      value = jsonOf(this.#value, message, this.#valueCharactersMax);
+    } catch (error) {
+      if (!isCausedByNull(error)) throw error;
       skip(message, error);
       return null;
     }
+    const error = this.check.errorOf(value, message);
+    if (error === null) return value;
+    const filled = value.replaceAll(/(?<=[:,[])null\b/g, "0");
+    const isMissing = value === "null" || (filled !== value && this.check.errorOf(filled, message) === null);
+    if (!isMissing) throw error as Error;
+    skip(message, error);
+    return null;
+  }
+
+  /** Returns the window that the reading completes, in JSON, or null. */
+  #enter(message: StepMessage, skip: WindowRejections["skip"]): string | null {
+    const value = this.#valueOf(message, skip);
+    if (value === null) return null;
     const { source, tenant, receivedAt } = message;
     const retry = this.#batch[source.place]?.retry;
     const id = this.#id === null ? "null" : jsonOf(this.#id, message, nameCharactersMax);
