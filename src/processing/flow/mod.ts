@@ -20,7 +20,13 @@ export { FlowCoordinator } from "./placement/flow-coordinator.ts";
 export { FlowRunner } from "./placement/flow-runner.ts";
 export type { FlowAssignment, PlacementDependencies, SlotReport } from "./placement/flow-share.ts";
 export { checkFlowFolder } from "./definition/check-flow-folder.ts";
-export { flowDocumentsIn, flowPathFor, foreignFlowProblem, isStagedModel } from "./definition/flow-documents.ts";
+export {
+  flowDocumentsIn,
+  flowPathFor,
+  foreignFlowProblem,
+  isStagedModel,
+  stagedModelOf,
+} from "./definition/flow-documents.ts";
 export { folderSignature, readFlowFolder } from "./definition/flow-files.ts";
 export { flowKeyNames } from "./definition/key-names.ts";
 export type { ConnectionDefinition, FlowDefinition } from "./definition/flow-definition.ts";

@@ -164,19 +164,17 @@ it("a window and its model grow in one update, and a pair that does not fit chan
   assert.deepEqual(await broker.burst("grown/1", [3]), [{ y: [1, 2, 3] }]);
 });
 
-for (const writes of [1, 2]) {
-  it(`a flow runs with its new model and window if their update stops after ${writes} of 3 changes`, async (t) => {
-    const [name, inner] = [`halted${writes}`, broker.api.admin.broker];
-    await create(name, "--window 2 --model double.onnx --select y=output");
-    const call = inner.call.bind(inner);
-    let left = writes;
-    const halting: typeof call = (operation, ...rest) =>
-      operation === "changeFlow" && left-- <= 0 ? Promise.reject(new Error("stopped")) : call(operation, ...rest);
-    t.mock.method(inner, "call", halting);
-    await assert.rejects(edit(name, "length: 2", "length: 3", " --model three-inputs.onnx"));
-    assert.deepEqual(await broker.burst(`${name}/1`, [1, 2, 3], 1), [{ y: [2, 4, 6] }]);
-  });
-}
+it("a flow runs with its new model and window if their update stops halfway", async (t) => {
+  const [name, inner] = ["halted", broker.api.admin.broker];
+  await create(name, "--window 2 --model double.onnx --select y=output");
+  const call = inner.call.bind(inner);
+  let left = 1;
+  const halting: typeof call = (operation, ...rest) =>
+    operation === "changeFlow" && left-- <= 0 ? Promise.reject(new Error("stopped")) : call(operation, ...rest);
+  t.mock.method(inner, "call", halting);
+  await assert.rejects(edit(name, "length: 2", "length: 3", " --model three-inputs.onnx"));
+  assert.deepEqual(await broker.burst(`${name}/1`, [1, 2, 3], 1), [{ y: [2, 4, 6] }]);
+});
 
 it("a flow with a model is refused in a container that cannot hold the runtime", async (t) => {
   t.mock.method(process, "constrainedMemory", () => 256 * 2 ** 20);

@@ -1,12 +1,12 @@
 // Replaces the model and the definition of a flow together, for a model that needs another window or other constants.
 // Two files cannot be replaced atomically, so the new definition first uses a staged copy of the model. After each
 // write, the definition and the model that it names belong together.
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { type Static, Type } from "typebox";
 import { AkasaError, decodeText, randomToken } from "../../../foundation/base/mod.ts";
-import { isMapping, patchYaml, readYaml } from "../../../foundation/config/mod.ts";
+import { isMapping, moduleFileProblem, patchYaml, readYaml } from "../../../foundation/config/mod.ts";
 import type { FlowDefinition } from "../../../processing/flow/mod.ts";
 import type { FlowChange } from "../../../server/broker/mod.ts";
 import { definitionBytesMax, swapModuleFile } from "../definitions/definition-file.ts";
@@ -52,21 +52,23 @@ export function addFlowModelRoute(
       const draft = await draftOf(directory, flow, yaml);
       const [step, other] = draft.steps.flatMap((each, index) => (each.model === undefined ? [] : [index]));
       const path = resolve(directory, draft.steps[step ?? 0]?.model ?? "");
-      if (step === undefined || other !== undefined || !existsSync(path))
-        throw new Problem("flow-unchanged", "expected one model step, which names the flow's current model file");
-      const name = `${flow}.staged-${randomToken()}.model`;
+      if (step === undefined || other !== undefined) throw new Problem("flow-unchanged", "expected one model step");
+      // A cluster replicates a file with another name only while a flow uses it.
+      if (broker.clusterFiles && path !== resolve(directory, `${flow}.model`))
+        throw new Problem("flow-unchanged", `in a cluster, expected a step with \`model: ${flow}.model\``);
+      const { flowDocumentsIn, isStagedModel, stagedModelOf } = await flowLayer();
+      const name = stagedModelOf(flow, randomToken());
       const [staged, text] = [{ noun: "flow", path: resolve(directory, name) } as const, decodeText(yaml)];
       const { values } = readYaml(text);
       const steps = [values["steps"]].flat().filter(isMapping);
       const interim = patchYaml(text, { ...values, steps: steps.with(step, { ...steps[step], model: name }) });
-      const { flowDocumentsIn, foreignFlowProblem, isStagedModel } = await flowLayer();
-      if (broker.clusterFiles && foreignFlowProblem(yaml, Buffer.from(interim)) !== null)
-        throw new Problem("flow-unchanged", "in a cluster, expected an .onnx or .model file in the flows directory");
+      const problem = moduleFileProblem("model", content);
+      if (problem !== null) throw new Problem("flow-unchanged", `the model ${problem}`);
       try {
         await swapModuleFile(broker, staged, content);
         await change(flow, { step: null, action: "replace", content: Buffer.from(interim) }, reply);
         await withForcedModel(broker, content, async () => {
-          await change(flow, { step, draft, action: "replace", content }, reply);
+          await swapModuleFile(broker, { noun: "flow", path }, content);
           await change(flow, { step: null, draft, action: "replace", content: yaml }, reply);
         });
       } finally {

@@ -29,9 +29,14 @@ export function flowDocumentsIn(directory: string): readonly FlowDocument[] {
   return [...flows, ...named("connection", join(directory, "connections")), ...modules];
 }
 
-/** True for the name of the copy that a flow uses while its model and its definition are replaced together. */
+/** The copy that a flow uses while its model and its definition are replaced. Its stem must be a valid flow name. */
+export function stagedModelOf(flow: string, token: string): string {
+  return `${flow.slice(0, 32)}.staged-${token}.model`;
+}
+
+/** True for a result of {@link stagedModelOf} with a random token. */
 export function isStagedModel(flow: string, file: string): boolean {
-  return /^(.+)\.staged-[\w-]{22}\.model$/.exec(file)?.[1] === flow;
+  return file === stagedModelOf(flow, /-([\w-]{22})\.model$/.exec(file)?.[1] ?? "");
 }
 
 /** The path for a flow, whose file need not exist. Null if the name is invalid. */

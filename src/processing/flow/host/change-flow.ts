@@ -19,7 +19,7 @@ import type { ModelChecker } from "../steps/check-model.ts";
 export type FlowChange = {
   /** Zero-based index of the `wasm` or `model` step whose file changes. Null: the flow file, or its only model. */
   readonly step: number | null;
-  /** The validated definition that the change must fit, and is part of. Absent: the current definition. */
+  /** A validated definition, whose modules a new flow file may name. Absent: the current definition. */
   readonly draft?: FlowDefinition;
 } & (
   | { readonly action: "replace"; readonly content: Uint8Array }
@@ -50,8 +50,7 @@ export async function changeFlow(
   write: FileWriter = replaceChecked,
 ): Promise<CheckedFile> {
   const { directory, name, definition, checkModel } = flow;
-  if (change.step !== null)
-    return changeVersion(filesOfStep({ ...flow, definition: change.draft ?? definition }, change.step), change, write);
+  if (change.step !== null) return changeVersion(filesOfStep(flow, change.step), change, write);
   const check = async (candidate: string): Promise<void> => {
     const draft = { ...readFlowFile(candidate, directory), name };
     checkModules(draft, change.draft ?? definition, directory);

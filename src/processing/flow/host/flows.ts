@@ -308,8 +308,7 @@ export class Flows {
     await changeFlow({ directory: this.#directory, name, definition, checkModel: this.checkModel }, change);
     this.reload();
     const number = this.#flows.running(name)?.number;
-    // A model for the next definition need not fit the running flow.
-    if (number === undefined || change.draft !== undefined) return true;
+    if (number === undefined) return true;
     this.#lifecycle.post({ kind: "reload", flow: number });
     // The flow may be waiting for a file that it can load.
     this.#lifecycle.post({ kind: "tryNow", flow: number });
