@@ -17,6 +17,19 @@ function willOf(qos: Qos, change: Partial<Will> = {}): Will {
   return { topic: "status", payload: Buffer.from("offline"), qos, retain: true, properties: {}, ...change };
 }
 
+function authorizerOf(mayPublish: (userName: string | null) => Decision | Promise<Decision>): Authorizer {
+  return {
+    permissionsOf: ({ identity }) => ({
+      mayConnect: () => allowed,
+      mayPublish: () => mayPublish(identity.userName),
+      maySubscribe: () => allowed,
+      mayReceive: () => true,
+    }),
+    explain: () => assert.fail(),
+    close: () => {},
+  };
+}
+
 /** Three shards that act as cluster nodes. */
 async function start(folder: string): Promise<DurableCluster> {
   const cluster = await DurableCluster.start({ folder, shards: 3, seed: 7, leaseMilliseconds: 1e9 });
@@ -513,16 +526,7 @@ for (const shards of [1, 2]) {
   test(`a will that waits for the access rules precedes the new status (shards: ${shards})`, async () => {
     let decision: Decision | Promise<Decision> = allowed;
     const slow = Promise.withResolvers<Decision>();
-    const authorizer: Authorizer = {
-      permissionsOf: ({ identity }) => ({
-        mayConnect: () => allowed,
-        mayPublish: () => (identity.userName === "older" ? decision : allowed),
-        maySubscribe: () => allowed,
-        mayReceive: () => true,
-      }),
-      explain: () => assert.fail(),
-      close: () => {},
-    };
+    const authorizer = authorizerOf((userName) => (userName === "older" ? decision : allowed));
     await using cluster = new MemoryCluster({ shards, seed: 7, authorizer });
     connect(cluster, 0, { will: willOf(1), userName: "older" });
     const [watcher] = await watch(cluster, [0]);
@@ -565,4 +569,21 @@ test("the will of the old connection neither publishes nor deletes the stored wi
   // The will waits for one and a half times the Keep Alive.
   await elapse(cluster, 3500, [0]);
   assert.deepEqual(payloads(watcher ?? assert.fail()), ["offline", "online", "offline again"]);
+});
+
+test("a status that waits for the access rules also waits for a will that is announced meanwhile", async () => {
+  const slow = Promise.withResolvers<Decision>();
+  const authorizer = authorizerOf(() => slow.promise);
+  await using cluster = new MemoryCluster({ shards: 2, seed: 7, authorizer });
+  const wills = cluster.shards[1]?.mesh?.wills ?? assert.fail();
+  const will = { clientId: "device", timestamp: 1 };
+  reconnect(cluster, 1);
+  await elapse(cluster, 100);
+  wills.due(0, will);
+  slow.resolve(allowed);
+  await elapse(cluster, 100);
+  assert.equal(statusAt(cluster, 1), "");
+  wills.settled(0, will);
+  await elapse(cluster, 100);
+  assertOnline(cluster, [0, 1]);
 });

@@ -12,12 +12,15 @@ import { Hold } from "../state.ts";
 import { type Gate, type GateResult, type Passage } from "./passage.ts";
 
 /** The subscriptions that other nodes accepted during a pause, and the wills of the client's earlier connections. */
-const earlierEvents: Gate = ({ context, session }) => {
+function pendingEvents({ context, session, input }: Connection): Promise<void> | null {
+  if ((input.gates & earlierEventsBit) === 0) return null;
   const { claims, sessions } = context.dependencies;
-  const wait = claims?.pauses.caughtUp() ?? (session === null ? null : sessions.wills.beforePublish(session));
-  // Only another shard can announce an earlier will after the connection's first message.
-  return wait?.then(() => earlierEvents) ?? (claims === null ? "disarm" : "pass");
-};
+  return claims?.pauses.caughtUp() ?? (session === null ? null : sessions.wills.beforePublish(session));
+}
+
+/** Only another shard can announce an earlier will after the connection's first message. */
+const earlierEvents: Gate = (connection) =>
+  pendingEvents(connection) ?? (connection.context.dependencies.claims === null ? "disarm" : "pass");
 
 /** The delivery of the client's previous message to very many subscribers. */
 const broadcast: Gate = ({ context, clientId }) =>
@@ -60,6 +63,7 @@ const links: Gate = (connection, { qos, publication, topic, message, delay }) =>
 /** In order. A set of gates has one bit for each index. */
 const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe, hooksGate, burstGate, links];
 
+const earlierEventsBit = 1 << gates.indexOf(earlierEvents);
 const hooksBit = 1 << gates.indexOf(hooksGate);
 
 /** The gate that each large QoS 1 or 2 message arms. */
@@ -124,6 +128,8 @@ function* waitAtGates(connection: Connection, first: number, passage: Passage, w
     if (passage.message === null) passage.publication = passage.publication.keep();
     else passage.message.keep();
     const gate = yield* awaitResult(result);
+    // Such events can become known during any wait.
+    for (let events = pendingEvents(connection); events !== null; events = pendingEvents(connection)) yield events;
     if (passage.qos > 0 && isSkipped(connection, first)) return;
     passage.topic = connection.context.dependencies.router.topics.findName(passage.topic.name);
     result = gate?.(connection, passage) ?? "pass";
