@@ -41,7 +41,8 @@ async function measureThreads(peer: Peer, workload: Workload, load: Workload["op
       onMark: () => void marks.push(threadTimes(broker.pid)),
     });
     const { delivered = 0, seconds = 1, broker_cpu_us: total = 0 } = measured;
-    if (delivered === 0 || isFaulty(measured)) throw new Error("messages were lost, duplicated or reordered");
+    if (delivered === 0 || isFaulty(measured))
+      throw new Error(`messages were lost, duplicated or reordered: ${JSON.stringify(measured)}`);
     const costs: Record<string, number> = { "messages per second": delivered / seconds, process: total / delivered };
     const [before, after = []] = marks;
     for (const [id, { name, microseconds }] of after) {
