@@ -32,7 +32,7 @@ const areFaults = faults.every((name) => faultNames.includes(name));
 const counts = values.shards.split(",").map(Number);
 const shards = counts.length === 1 ? [...counts, ...counts, ...counts] : counts;
 const areShards = shards.length === 3 && shards.every((count) => Number.isInteger(count) && count > 0 && count <= 32);
-const isValid = areShards && Number.isInteger(first) && runs > 0 && Number(values.seconds) > 0 && areFaults;
+const isValid = areShards && Number.isSafeInteger(first) && runs > 0 && Number(values.seconds) > 0 && areFaults;
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 if (values.help || !isValid) {
