@@ -1,7 +1,7 @@
 // Windows that close by time. Only the times and arrivals of a key's own readings decide what its windows contain, so
 // neither a backlog nor another device changes a result. `closeSilent` only anticipates the next reading.
 //
-// A window is final when its device has gone on to the next period. Silence proves less: the window gives its result,
+// A window is final when its device has reached the next period. Silence proves less: the window gives its result,
 // but is only suspended. If the device continues it, it gives another result with all its readings.
 import { withSummary } from "../../../foundation/base/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
