@@ -69,3 +69,7 @@ test("a failback that waits for a full log does not keep other nodes from joinin
 test("a node without a quorum does not confirm a session whose start is not committed (seed 910120)", async () => {
   assert.ok((await runHistory({ seed: 910_120, deathsOverlap: true })) > 0);
 });
+
+test("a joining node whose watch is silent does not keep etcd full (seed 950402)", async () => {
+  assert.ok((await runHistory({ seed: 950_402 })) > 0);
+});

@@ -83,7 +83,8 @@ const shrinkMilliseconds = 60_000;
  */
 export class LogRetention {
   /** The local replica; null while this node does not apply the log. Set by the owner. */
-  replica: Pick<ReplicatedWriter, "position" | "flushed" | "flush" | "statistics" | "state"> | null = null;
+  replica: Pick<ReplicatedWriter, "position" | "flushed" | "flush" | "checkProgress" | "statistics" | "state"> | null =
+    null;
   /** True once this incarnation has started to register, and may report its progress. Set by the owner. */
   isJoined = false;
   /** The result of the latest check; null before the first one. */
@@ -223,6 +224,8 @@ export class LogRetention {
   }
 
   async #flush(state: RetentionState | null): Promise<void> {
+    // A silent watch blocks the compaction, and the node's other checks of the watch may be waiting for space.
+    if (state !== null && this.problem !== null) this.replica?.checkProgress(state.end);
     await Promise.race([this.replica?.flush(state), pause(this.#options.clock, flushMilliseconds)]);
   }
 

@@ -56,6 +56,7 @@ async function openFollower(path: string) {
     end: () => Promise.resolve(end),
     close: () => {},
     skipTo: () => {},
+    checkProgress: () => {},
     isFull: false,
   };
   const frames = { sent: () => [], arrived: () => null };

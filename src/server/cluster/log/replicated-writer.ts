@@ -29,7 +29,7 @@ import type { NodeRecord } from "./record-bytes.ts";
 
 /** Options of a {@link ReplicatedWriter}. */
 export interface ReplicatedWriterOptions extends OwnRecordsOptions {
-  readonly log: Pick<NodeLog, "append" | "follow" | "end" | "close" | "isFull" | "skipTo">;
+  readonly log: Pick<NodeLog, "append" | "follow" | "end" | "close" | "isFull" | "skipTo" | "checkProgress">;
   /** Identifies the log. */
   readonly logId: bigint;
   /** The local database, to which the log is applied. */
@@ -200,6 +200,11 @@ export class ReplicatedWriter implements SharedWriter {
       },
     });
     return Promise.race([this.current(), lost.promise]);
+  }
+
+  /** See `NodeLog.checkProgress`. */
+  checkProgress(end: number): void {
+    this.#options.log.checkProgress(end);
   }
 
   /**
