@@ -20,7 +20,10 @@ export class UnswitchedSources {
     const known = this.#claims.get(shard)?.get(claim.clientId);
     if (known?.timestamp !== claim.timestamp) return;
     known.position = buffer.position;
-    buffer.afterWaiting(() => this.#remove(shard, claim));
+    buffer.afterWaiting(() => {
+      // A claim that has started again meanwhile has the same timestamp.
+      if (this.#claims.get(shard)?.get(claim.clientId) === known) this.#remove(shard, claim);
+    });
   }
 
   /** Forgets an aborted handoff. */
