@@ -45,6 +45,14 @@ const probe: Gate = ({ context }, { qos, publication, topic }) => {
   return (qos === 1 && !publication.retain ? dispatcher.storeAdmission.probe(topic) : null) ?? "pass";
 };
 
+/** The commit of a resumed session, while this node may be evicted and lack the client's messages on other nodes. */
+const resumption: Gate = ({ context, session }, { qos }) => {
+  const { claims, journal } = context.dependencies;
+  if (qos === 0 && claims !== null) return "pass";
+  if (claims?.reachability.hasStalledLink !== true || session?.durable?.awaitsResume() !== true) return "disarm";
+  return journal.attempted().then(() => undefined);
+};
+
 /** Pacing and reachability: the links to other nodes must have room, and must not be stalled. */
 const links: Gate = (connection, { qos, publication, topic, message, delay }) => {
   const { claims } = connection.context.dependencies;
@@ -61,7 +69,16 @@ const links: Gate = (connection, { qos, publication, topic, message, delay }) =>
 };
 
 /** In order. A set of gates has one bit for each index. */
-const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe, hooksGate, burstGate, links];
+const gates: readonly Gate[] = [
+  earlierEvents,
+  broadcast,
+  authorization,
+  probe,
+  hooksGate,
+  burstGate,
+  resumption,
+  links,
+];
 
 const earlierEventsBit = 1 << gates.indexOf(earlierEvents);
 const hooksBit = 1 << gates.indexOf(hooksGate);

@@ -140,3 +140,24 @@ for (const [response, send] of Object.entries(exchanges)) {
     assert.deepEqual(resumed.words(), [response]);
   });
 }
+
+test("behind a stalled link, a resumed session publishes only after its connection is committed", async (context) => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const watcher = await cluster.persistent(0, "watcher");
+  watcher.subscribe("a", { qos: 1 });
+  await cluster.persistent(0, "c");
+  watcher.take();
+  context.mock.getter(cluster.shards[0]?.mesh?.reachability ?? assert.fail(), "hasStalledLink", () => true);
+  {
+    using _ = lag(cluster);
+    const resumed = cluster.stream(0);
+    resumed.connect("c", persistent);
+    resumed.publish("a", "unstored");
+    resumed.publish("a", "stored", { qos: 1 });
+    await elapse(cluster, 1000);
+    assert.deepEqual(watcher.words(), ["unstored qos0"]);
+  }
+  await cluster.settled();
+  assert.deepEqual(watcher.words(), ["stored qos1 #1"]);
+});

@@ -93,6 +93,10 @@ export class Reachability {
     return sentBytes - this.#mesh.carrier.waiting(shard);
   }
 
+  get hasStalledLink(): boolean {
+    return this.#stalled.size > 0;
+  }
+
   isStalled(shard: number): boolean {
     return this.#stalled.has(shard);
   }

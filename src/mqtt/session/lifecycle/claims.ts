@@ -51,6 +51,7 @@ export interface SessionClaims {
    * Returns null if that is already the case. A QoS 1 or 2 message waits for this before it is routed.
    */
   reachable(topic: Topic): Promise<void> | null;
+  readonly reachability: { readonly hasStalledLink: boolean };
   readonly pacing: {
     /** True if a message with a payload of `size` bytes needs a link to another node that has no room for it. */
     mustPace(message: PacedMessage, size: number, topic: Topic): boolean;
