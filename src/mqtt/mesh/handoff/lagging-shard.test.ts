@@ -161,3 +161,24 @@ test("behind a stalled link, a resumed session publishes only after its connecti
   await cluster.settled();
   assert.deepEqual(watcher.words(), ["stored qos1 #1"]);
 });
+
+test("on a node that may be evicted, the will of a stored session waits for a stalled link", async (context) => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const watcher = await cluster.persistent(0, "watcher");
+  watcher.subscribe("status", { qos: 1 });
+  const will = { topic: "status", payload: Buffer.from("offline"), qos: 1, retain: false, properties: {} } as const;
+  const device = await cluster.persistent(0, "device", { will });
+  watcher.take();
+  const reachability = cluster.shards[0]?.mesh?.reachability ?? assert.fail();
+  const recovery = Promise.withResolvers<void>();
+  context.mock.method(reachability, "isConfirmedAt", () => false);
+  context.mock.method(reachability, "nextRecovery", () => recovery.promise);
+  device.peer.end();
+  await cluster.advance(2);
+  assert.deepEqual(watcher.words(), []);
+  context.mock.restoreAll();
+  recovery.resolve();
+  await cluster.advance(1);
+  assert.deepEqual(watcher.words(), ["offline qos1 #1"]);
+});

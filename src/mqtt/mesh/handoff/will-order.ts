@@ -39,6 +39,10 @@ export class WillOrder implements WillPeers {
     this.#mesh = mesh;
   }
 
+  get mayBeEvicted(): boolean {
+    return !this.#mesh.reachability.isConfirmedAt(this.#mesh.loop.now());
+  }
+
   announce(will: DueWill): boolean {
     if (this.#mesh.links.size === 0) return false;
     this.#own.add(will);

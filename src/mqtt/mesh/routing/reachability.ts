@@ -144,7 +144,7 @@ export class Reachability {
   }
 
   /** True if no other node can have confirmed a subscription without this node by that time. */
-  #isConfirmedAt(time: number): boolean {
+  isConfirmedAt(time: number): boolean {
     if (time < this.#confirmedUntil) return true;
     this.#confirmedUntil = Infinity;
     for (const { state } of this.#mesh.links.values()) {
@@ -155,7 +155,7 @@ export class Reachability {
   }
 
   #mustWait(topic: Topic, receivedAt: number): boolean {
-    const isSafe = this.#isConfirmedAt(receivedAt) && (this.#stalled.size === 0 || !this.#needsStalledLink(topic));
+    const isSafe = this.isConfirmedAt(receivedAt) && (this.#stalled.size === 0 || !this.#needsStalledLink(topic));
     // A node that is cut off refuses the message.
     return !isSafe && this.#mesh.journal.state !== "cut_off";
   }
@@ -173,7 +173,7 @@ export class Reachability {
 
   async #wait(topic: Topic, receivedAt: number): Promise<void> {
     do {
-      if (!this.#isConfirmedAt(receivedAt)) this.#tick ??= Promise.withResolvers();
+      if (!this.isConfirmedAt(receivedAt)) this.#tick ??= Promise.withResolvers();
       await (this.#tick?.promise ?? this.nextRecovery());
     } while (this.#mustWait(topic, receivedAt));
   }

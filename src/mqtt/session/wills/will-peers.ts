@@ -10,6 +10,8 @@ export interface DueWill {
 
 /** Orders this shard's wills with the messages of their clients on other shards. Not used with a single shard. */
 export interface WillPeers {
+  /** True if other nodes may have taken over this shard's sessions. */
+  readonly mayBeEvicted: boolean;
   /** Makes the other shards hold back the client's messages until {@link settle}. Returns false if there are none. */
   announce(will: DueWill): boolean;
   /** Calls `then` when the other shards have had the chance to object to an announced will. */

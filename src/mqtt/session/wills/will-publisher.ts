@@ -96,10 +96,11 @@ export class WillPublisher {
   publish(session: Session): void {
     const will = this.#take(session);
     if (will === null) return;
-    // No other shard accepts a client with a stored session without this shard's response.
+    // No other shard accepts a client with a stored session without this shard's response, until an eviction.
     const isOwner = session.durable !== null && this.#dependencies.journal.isSafe(session.durable.begunAt);
     // The client's earlier wills go first.
-    if (will.peers === null || isOwner || this.#isStopping) return this.returned(will.clientId);
+    if (will.peers === null || (isOwner && !will.peers.mayBeEvicted) || this.#isStopping)
+      return this.returned(will.clientId);
     this.#keepStored(will);
     return will.peers.afterObjections(() => this.#authorize(will));
   }
