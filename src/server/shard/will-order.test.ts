@@ -353,6 +353,25 @@ test("the new status stays if all shards stop before the old slot has a successo
   assert.equal(statusAt(restarted, 1, "other"), "offline");
 });
 
+test("a successor discards the will of a stored session that the client's new shard did not know", async (context) => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  connect(cluster, 0, { ...persistent, will: willOf(1), keepAlive: 1 });
+  connect(cluster, 0, { ...persistent, will: willOf(1, { topic: "other" }), keepAlive: 1 }, "bystander");
+  const watchers = await watch(cluster, [1, 2]);
+  cluster.crash(0);
+  // As on a replica that lags behind the log.
+  context.mock.method(cluster.journals[1] ?? assert.fail(), "ownerOf", () => Promise.resolve("none"));
+  const newer = reconnect(cluster, 1, {}, 1);
+  await elapse(cluster, 500, [0]);
+  newer.disconnect();
+  const successor = await cluster.replace();
+  await elapse(cluster, 3000, [0]);
+  assertOnline(cluster, [1, 2, successor]);
+  assert.equal(statusAt(cluster, 1, "other"), "offline");
+  for (const watcher of watchers) assert.deepEqual(payloads(watcher), ["online"]);
+});
+
 test("a client that returns to a lagging shard has the will of its latest connection retained", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);

@@ -365,8 +365,8 @@ export class Claims {
     sessions.awaited.returned(clientId, timestamp);
     sessions.wills.discard(clientId, ({ claimedAt }) => claimedAt < timestamp);
     const session = sessions.get(clientId);
-    // A restored session has no timestamp, and may be the later one.
-    if (session === null || session.claimedAt === 0 || session.claimedAt >= timestamp) return;
+    // A restored session has no timestamp, and counts as older, like every stored will.
+    if (session === null || session.claimedAt >= timestamp) return;
     sessions.wills.cancel(session);
     // [MQTT-3.1.4-3] The claim itself never arrives if its node is evicted.
     if (!session.persistent) sessions.surrender(clientId, true);
