@@ -372,6 +372,37 @@ test("a successor discards the will of a stored session that the client's new sh
   for (const watcher of watchers) assert.deepEqual(payloads(watcher), ["online"]);
 });
 
+test("a lagging shard does not deliver the will after the status that an ended shard has committed", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const older = connect(cluster, 0, { will: willOf(1) });
+  const watchers = await watch(cluster, [2], persistent);
+  cluster.network.cut(1);
+  const resume = stall(cluster, 0);
+  reconnect(cluster, 1, {}, 1);
+  await elapse(cluster, 500, [0]);
+  cluster.crash(1);
+  older.peer.destroy();
+  await elapse(cluster, 1500, [0, 1]);
+  resume();
+  await elapse(cluster, 100, [1]);
+  for (const watcher of watchers) assert.deepEqual(payloads(watcher), ["online"]);
+});
+
+test("after another shard has ended, a will waits at most three seconds for a silent store", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const device = connect(cluster, 0, { will: willOf(0, { retain: false }) });
+  const watchers = await watch(cluster, [0]);
+  const resume = stall(cluster, 0);
+  cluster.crash(1);
+  device.peer.destroy();
+  await elapse(cluster, 3100, [0, 1]);
+  const received = watchers.map(payloads);
+  resume();
+  assert.deepEqual(received, [["offline"]]);
+});
+
 test("a client that returns to a lagging shard has the will of its latest connection retained", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);

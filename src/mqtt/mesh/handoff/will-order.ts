@@ -1,5 +1,6 @@
 // Orders a will before the messages of its client's later connections on all shards. The protocol is described in
 // docs/internals/session-handoff.md.
+import { within } from "../../../foundation/base/mod.ts";
 import type { DueWill, WillPeers } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { Record } from "../link/record.ts";
@@ -8,6 +9,7 @@ import { beginEntry } from "./handoff-entry.ts";
 import type { ClaimName } from "./peers.ts";
 import { UnansweredClaims } from "./unanswered-claims.ts";
 import type { Mesh } from "../mesh.ts";
+import { timeouts } from "../timing.ts";
 
 /** The unsettled wills that one other shard has announced for one client. */
 interface RemoteWills {
@@ -34,6 +36,8 @@ export class WillOrder implements WillPeers {
   readonly #objecting: (() => void)[] = [];
   /** Callbacks for the next round of settling. */
   readonly #settling: (() => void)[] = [];
+  /** Resolves when this shard has read the will fences of all shards that have ended; null until a will needs that. */
+  #fencesRead: Promise<unknown> | null = Promise.resolve();
 
   constructor(mesh: Mesh) {
     this.#mesh = mesh;
@@ -132,13 +136,15 @@ export class WillOrder implements WillPeers {
   }
 
   async #awaitObjections(callbacks: readonly (() => void)[]): Promise<void> {
-    const { announcements, reachability, pauses } = this.#mesh;
+    const { announcements, reachability, pauses, sharedJournal, loop } = this.#mesh;
     await announcements.roundTrip();
     // The client may have reconnected behind a stalled link.
     for (let wait = reachability.nextRecovery(); wait !== null; wait = reachability.nextRecovery()) {
       await wait;
       await announcements.roundTrip();
     }
+    // A shard that has ended cannot object. Without a quorum, the order yields.
+    await (this.#fencesRead ??= within(loop, timeouts.progress, sharedJournal?.caughtUp()));
     // After a pause, the round trip may have timed out while the objections were waiting to be read.
     for (let wait = pauses.caughtUp(); wait !== null; wait = pauses.caughtUp()) await wait;
     for (const callback of callbacks) callback();
@@ -227,6 +233,7 @@ export class WillOrder implements WillPeers {
     }
     if (clients !== undefined) void this.#openAfterInbox(clients.keys());
     this.#remote.delete(shard);
+    this.#fencesRead = null;
     this.unanswered.gone(shard);
   }
 
