@@ -141,6 +141,19 @@ for (const kind of kinds) {
           assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), 50), jobs(50));
         });
 
+    it("gives a QoS 0 member the backlog of its other group, although an offline worker's backlog is older", async () => {
+      await using pool = await Pool.start(kind);
+      const other = "$share/other/other/#";
+      await pool.leave(await pool.connect("worker", 0, slow, [filter]));
+      const member = await pool.connect("member", 0, slow, [other]);
+      await pool.leave(member);
+      await pool.publish([...jobs(10), ...jobs(10, "other/")]);
+      const returned = pool.broker.stream(0);
+      returned.connect("member", { cleanStart: false, ...slow });
+      returned.subscribe(filter, { qos: 0 });
+      assert.deepEqual(await pool.work(returned, 10), jobs(10, "other/"));
+    });
+
     it("puts the jobs that a visiting member returns before the rest of the backlog", async () => {
       await using pool = await Pool.start(kind);
       await pool.leave(await pool.connect("worker", 1, slow, [filter]));
