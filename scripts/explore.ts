@@ -7,7 +7,8 @@ import { parseArgs } from "node:util";
 /** A program that tries the seeds from `seed` on. */
 type Search = (seed: number) => { readonly variables?: Readonly<Record<string, string>>; readonly args: string };
 
-const cluster = (seed: number): string => `test/sim/cluster/main.ts --seed ${seed} --runs 10`;
+/** Each process spends its first histories on loading and JIT compilation, so it runs many. */
+const cluster = (seed: number): string => `test/sim/cluster/main.ts --seed ${seed} --runs 25`;
 
 const searches: Readonly<Record<string, Search>> = {
   cluster: (seed) => ({ args: cluster(seed) }),
