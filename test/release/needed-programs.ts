@@ -12,6 +12,7 @@ const evidence = {
   mmdebstrap: ["mmdebstrap"],
   buildah: ["buildah"],
   podman: ["podman"],
+  runc: ["runc"],
   lintian: ["lintian"],
   curl: ["curl"],
   iproute2: "/sbin/ip",

@@ -3,6 +3,7 @@ import { spawnSync, type SpawnSyncReturns } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
+import { needs } from "../needed-programs.ts";
 
 /** Tests ask for the health themselves, and want no timer of systemd for it: not every machine has one. */
 const env: NodeJS.ProcessEnv = { ...process.env, DISABLE_HC_SYSTEMD: "true" };
@@ -32,6 +33,8 @@ export function provideContainers(image: string): void {
   const probe = (): SpawnSyncReturns<string> => tryPodman("run", "--rm", "--network=none", "--entrypoint=true", image);
   const { status, stderr } = probe();
   if (status === 0) return;
+  // Debian installs podman with crun alone.
+  needs("runc");
   env["CONTAINERS_CONF"] = join(temporaryFolder("release-podman"), "containers.conf");
   writeFileSync(env["CONTAINERS_CONF"], modest);
   if (probe().status !== 0) throw new SkipTest(`podman runs no containers here: ${stderr.trim()}`);
