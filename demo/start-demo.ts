@@ -119,6 +119,7 @@ async function startServers(
     source,
     started,
     load: async () => readConfigOf(loadConfig(source).config),
+    logger: log,
     setLevel: () => {},
   });
   const build = { nodeId: config.node_id, version: packageVersion() };

@@ -69,6 +69,7 @@ export async function startTestAdmin(
     source: { env: {} },
     load: () => Promise.resolve(readConfigOf(config)),
     started: loaded,
+    logger,
     setLevel: () => {},
   });
   const log = new LogFeed(logger);

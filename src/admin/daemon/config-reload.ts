@@ -1,4 +1,4 @@
-import { AkasaError, errorDetail, type Fault } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, type Fault, type Logger } from "../../foundation/base/mod.ts";
 import type { Broker } from "../../server/broker/mod.ts";
 import { type Config, type ConfigSource, inspectConfig, type LoadedConfig } from "../../foundation/config/mod.ts";
 import type { ConfigChange, ConfigCheck, ConfigControl } from "../http/mod.ts";
@@ -13,14 +13,15 @@ export interface ReloadDependencies {
   readonly load: () => Promise<ReadConfig>;
   /** The configuration that the broker was started with. */
   readonly started: LoadedConfig;
+  readonly logger: Logger;
   readonly setLevel: (level: Config["log_level"]) => void;
   /** Reloads additional files that may have changed. */
   readonly onReload?: () => Promise<void>;
 }
 
 /**
- * Reloads files, the reloadable configuration keys and hook modules, for SIGHUP and the HTTP API. On an error it
- * throws, and the previous state stays in effect.
+ * Reloads files, the reloadable configuration keys and hook modules, for SIGHUP and the HTTP API. An error is logged
+ * and thrown, and the previous state stays in effect.
  */
 export class ConfigReload implements ConfigControl {
   readonly #dependencies: ReloadDependencies;
@@ -72,6 +73,10 @@ export class ConfigReload implements ConfigControl {
       (error: unknown) => {
         const isHook = error instanceof AkasaError && error.code === "hook_invalid";
         this.#faults = [{ kind: "reloadFailed", subject: isHook ? "hook module" : "configuration" }];
+        const { logger } = this.#dependencies;
+        const problem = errorDetail(error);
+        if (isHook) logger.error("hook reload failed; keeping the previous hooks", { problem });
+        else logger.error("configuration reload failed; keeping the previous configuration", { problem });
       },
     );
     return change;

@@ -34,7 +34,7 @@ async function afterSignal(reloadHooks: () => Promise<void>): Promise<string[]> 
   const load = () => Promise.resolve(readConfigOf(createConfig({ hooks: ["akasa:presence"] })));
   const serve = (act: (signal: RequestSignal) => void): void => act("SIGHUP");
   const { setLevel } = logger;
-  const config = new ConfigReload({ broker, load, source, started: loaded(createConfig()), setLevel });
+  const config = new ConfigReload({ broker, load, source, started: loaded(createConfig()), logger, setLevel });
   serveSignals({ serve }, { broker, config, logger });
   const [message] = (await line) as [string];
   return [...story, message];
@@ -65,7 +65,7 @@ describe("SIGHUP", () => {
     const files = [createConfig({ max_sessions: 20 }), started, started];
     const load = () => Promise.resolve(readConfigOf(files.shift() ?? started));
     let signal: (name: RequestSignal) => void = () => {};
-    const config = new ConfigReload({ broker, load, source, started: loaded(started), setLevel: () => {} });
+    const config = new ConfigReload({ broker, load, source, started: loaded(started), logger, setLevel: () => {} });
     serveSignals({ serve: (act) => void (signal = act) }, { broker, config, logger });
     for (let count = 0; count < 3; count++) {
       const line = once(logged, "line");
@@ -92,7 +92,7 @@ describe("SIGHUP", () => {
     } as unknown as Broker;
     const started = loaded(createConfig());
     const load = () => Promise.resolve(readConfigOf(started.config));
-    const config = new ConfigReload({ broker, load, source, started, setLevel: () => {} });
+    const config = new ConfigReload({ broker, load, source, started, logger, setLevel: () => {} });
     let signal: (name: RequestSignal) => void = () => {};
     serveSignals({ serve: (act) => void (signal = act) }, { broker, config, logger });
     const [first, second] = files;

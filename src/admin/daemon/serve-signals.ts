@@ -1,4 +1,4 @@
-import { AkasaError, coalesced, errorDetail, type Logger } from "../../foundation/base/mod.ts";
+import { coalesced, type Logger } from "../../foundation/base/mod.ts";
 import type { Broker } from "../../server/broker/mod.ts";
 import type { ConfigReload } from "./config-reload.ts";
 
@@ -45,11 +45,8 @@ async function reload({ config, logger, onReloaded }: SignalDependencies): Promi
     if (later.length > 0) logger.warn("some configuration changes require a restart", { keys: later.join(", ") });
     logger.info("reloaded", { signal: "SIGHUP" });
     onReloaded?.();
-  } catch (error) {
-    const problem = errorDetail(error);
-    const isHook = error instanceof AkasaError && error.code === "hook_invalid";
-    if (isHook) logger.error("hook reload failed; keeping the previous hooks", { problem });
-    else logger.error("configuration reload failed; keeping the previous configuration", { problem });
+  } catch {
+    // `ConfigReload` has logged the error.
   }
 }
 

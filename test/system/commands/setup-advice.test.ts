@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { startBroker } from "../../../src/server/broker/mod.ts";
 import { loadConfig } from "../../../src/foundation/config/mod.ts";
+import { silentLogger } from "../../../src/foundation/base/mod.ts";
 import { ConfigReload, readConfigOf } from "../../../src/admin/daemon/mod.ts";
 import { type ApiSchemas, startLocalApi } from "../../../src/admin/http/mod.ts";
 import { temporaryFolder } from "../../kit/mod.ts";
@@ -77,7 +78,7 @@ async function withBroker<Result>(
   await using resources = new AsyncDisposableStack();
   const broker = resources.use(await startBroker(started.config));
   const load = (): Promise<ReturnType<typeof readConfigOf>> => Promise.resolve(readConfigOf(started.config));
-  const control = new ConfigReload({ broker, source, started, load, setLevel: () => {} });
+  const control = new ConfigReload({ broker, source, started, load, logger: silentLogger, setLevel: () => {} });
   const api = await startLocalApi({ broker, control, nodeId: "n", version: "1" });
   resources.defer(() => api.stop());
   const server = createServer((socket) => {

@@ -51,7 +51,7 @@ export class ProblemSite implements Target, AsyncDisposable {
       await startBroker(config, config.shards === 1 && config.cluster === null ? { clock, hooks } : {}),
     );
     const load = async () => readConfigOf(loadConfig(source).config);
-    const control = new ConfigReload({ broker, source, load, started, setLevel: () => {} });
+    const control = new ConfigReload({ broker, source, load, started, logger: silentLogger, setLevel: () => {} });
     const listener = config.listeners.http ?? assert.fail("no HTTP listener");
     const admin = await startAdmin({
       problemLog: this.problemLog,

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { akasaMain } from "../../kit/akasa-main.ts";
 import { packets, RawClient, run, temporaryFolder } from "../../kit/mod.ts";
 import { scenario } from "../kit/scenario.ts";
+import { UserFolder } from "../kit/user-folder.ts";
 
 for (const shards of [1, 2]) {
   const by = shards === 1 ? "" : ` with ${shards} shards`;
@@ -45,3 +46,13 @@ for (const shards of [1, 2]) {
     },
   );
 }
+
+scenario("the broker logs why akasa reload has failed, as it does after SIGHUP", async () => {
+  using folder = new UserFolder();
+  const file = join(folder.path, "akasa.yaml");
+  writeFileSync(file, "data_dir: data\nmanaged_files: true\n");
+  await using broker = await folder.start(["--config", "akasa.yaml"]);
+  writeFileSync(file, "data_dir: data\nmanaged_files: true\nmax_connections: many\n");
+  assert.notEqual((await folder.spawn(["reload", "--data-dir", "data"]).finished).exitCode, 0);
+  assert.match(await broker.program.line(/configuration reload failed/), /max_connections/);
+});

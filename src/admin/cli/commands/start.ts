@@ -105,7 +105,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
       log.reopen();
       await onReload();
     };
-    return new ConfigReload({ broker, source, load, started: loaded, setLevel, onReload: reloadRest });
+    return new ConfigReload({ broker, source, load, started: loaded, logger, setLevel, onReload: reloadRest });
   };
   const left = Promise.withResolvers<string>();
   const onLeft = (): void => left.resolve("left its cluster");
