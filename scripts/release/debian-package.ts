@@ -31,7 +31,7 @@ export function buildDebianPackage(
   tidyModes(tree);
   const file = join(output, `akasa_${version()}_${architecture}.deb`);
   // Level 3 takes a third of the time of the default level, and the output is only a few percent larger.
-  const words = ["--root-owner-group", ...(isQuick ? ["-Znone"] : ["-Zxz", "-z3"]), "--build", tree, file];
+  const words = ["--root-owner-group", ...(isQuick ? ["-Zgzip", "-z1"] : ["-Zxz", "-z3"]), "--build", tree, file];
   run("dpkg-deb", words, { env: { SOURCE_DATE_EPOCH: sourceTime() } });
   return file;
 }
