@@ -15,12 +15,15 @@ const slim = [
   "path-include=/usr/share/doc/*/copyright",
 ].map((line) => `--dpkgopt=${line}`);
 
+/** Without this hook, the package usrmerge brings 50 MB of Perl. */
+const mergedUsr = "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr";
+
 /**
  * Writes a minimal Debian root file system as a tar archive.
  * @param aptOptions lines of apt.conf, which stay in the archive
  */
 export async function buildDebianBase(archive: string, aptOptions: readonly string[] = []): Promise<void> {
-  const words = ["--variant=minbase", ...slim, ...aptOptions.map((line) => `--aptopt=${line}`)];
+  const words = ["--variant=minbase", mergedUsr, ...slim, ...aptOptions.map((line) => `--aptopt=${line}`)];
   const env = { SOURCE_DATE_EPOCH: sourceTime() };
   await runStep("Debian base system", "mmdebstrap", [...words, "--include=ca-certificates", suite, archive], { env });
 }
