@@ -18,6 +18,9 @@ const root = join(import.meta.dirname, "../../..");
 /** One node always stops cleanly. `TEST_STOP=SIGTERM` stops the other nodes cleanly too. */
 const stopSignal = process.env["TEST_STOP"] === "SIGTERM" ? "SIGTERM" : "SIGKILL";
 
+/** The time that a client has to return before its will is published, because the release has stored no Keep Alive. */
+const willGraceMilliseconds = 90_000;
+
 /** Larger than one part of a log record. */
 const large = "x".repeat(600_000);
 
@@ -83,7 +86,7 @@ scenario(
     const brief = (texts: readonly string[]): string[] => texts.map((text) => (text === large ? "large" : text));
     for (const node of nodes) {
       await using reader = await connect((node + 1) % nodes.length, `reader-${node}`);
-      const received = await reader.receive(queued.length + 2);
+      const received = await reader.receive(queued.length + 2, willGraceMilliseconds + 30_000);
       const textsOf = (name: string): string[] =>
         received.filter(({ topic }) => topic === name).map(({ text }) => text);
       assert.deepEqual(brief(textsOf("queue")), brief([...queued, "after"]));
