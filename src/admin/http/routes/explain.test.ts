@@ -57,18 +57,16 @@ describe("/api/v1/explain", () => {
   it("names a ban, and a limit", async () => {
     const password_file = join(temporaryFolder("explain-users"), "passwords");
     writeFileSync(password_file, "");
-    await using api = await startTestApi({
-      auth: { enable: true, password_file },
-      max_failed_logins_per_address: 1,
-      max_topic_levels: 2,
-    });
+    const settings = { auth: { enable: true, password_file }, max_failed_logins_per_address: 1, max_topic_levels: 2 };
+    // On a busy machine, a deadline could refuse the client before its password does, which causes no ban.
+    await using api = await startTestApi(settings, { manualClock: true });
     const publish = { action: "publish", clientId: "c", topic: "a/b/c" };
     assert.equal(await explanationOf(api, publish), "denied: a topic name of 3 levels, the maximum is 2");
     assert.equal((await ask(api, publish)).cause, "badTopic");
     const connect = { action: "connect", clientId: "c", userName: "ann", password: "wrong" };
     assert.match(await explanationOf(api, connect), /^denied: authentication: /);
     const client = await RawClient.open(api.admin, 5);
-    assert.notEqual(await client.tryConnect({ clientId: "c", userName: "ann", password: "wrong" }), 0);
+    assert.equal(await client.tryConnect({ clientId: "c", userName: "ann", password: "wrong" }), 0x86);
     assert.match(
       await explanationOf(api, connect),
       /^denied: 127\.0\.0\.1 is banned for (?:\d+ s|1 min) after failed logins$/,
