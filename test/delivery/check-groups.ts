@@ -137,7 +137,11 @@ class Job {
       const isSlow = (each: Connection): boolean =>
         each.openedAt < to && each.leftAt > from && !isResponsive(each, from, to);
       if (!this.#isBalanced && connections.some(isSlow)) return false;
-      return this.#available(from, to).length > 0;
+      // A QoS 0 member gets only new messages while the group may have a QoS 1 or 2 member, or its reservation.
+      const mayBeMixed = this.#members.some(
+        ({ qos, possible, session }) => qos > 0 && possible.from < to && session.end.to > from,
+      );
+      return this.#available(from, to).some(({ qos }) => qos > 0 || !mayBeMixed);
     });
   }
 

@@ -69,6 +69,14 @@ history("a new member gets the backlog of an offline member", {}, [
   wait,
 ]);
 
+history("the backlog of a slow member waits although a QoS 0 member is idle", {}, [
+  subscriber("a", pool, slow),
+  repeat(3, publish("job/0")),
+  settle,
+  { do: "subscribe", client: "p", filter: pool, qos: 0 },
+  wait,
+]);
+
 history("a member that hangs with a large Receive Maximum holds a limited number of jobs", {}, [
   subscriber("a", pool, { slow: true, receiveMaximum: 65_535 }),
   subscriber("b", pool),
