@@ -134,6 +134,28 @@ history("QoS 1 does not overtake QoS 0 during a retained replay", {}, [
   publish("t/0"),
 ]);
 
+history("no older value follows a newest value that has replaced a retained one", { newest_value_only: ["newest/#"] }, [
+  publish("newest/0", { qos: 0, retain: true }),
+  subscriber("a", "t/0", slow),
+  repeat(2, publish("t/0")),
+  settle,
+  subscribe("a", "newest/+"),
+  settle,
+  publish("newest/0", { qos: 0 }),
+  publish("newest/0"),
+]);
+
+history("a message that waits for a retained replay keeps its QoS when its subscription changes", {}, [
+  publish("t/0", { retain: true }),
+  subscriber("a", "t/1", { ...slow, expirySeconds: 0 }),
+  publish("t/1"),
+  settle,
+  subscribe("a", "t/+"),
+  publish("t/0"),
+  settle,
+  { do: "subscribe", client: "a", filter: "t/+", qos: 0 },
+]);
+
 history("no older live value follows the retained value of a second subscription", {}, [
   publish("job/0", { retain: true }),
   publish("job/1", { retain: true }),

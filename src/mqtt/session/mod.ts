@@ -14,7 +14,7 @@ export { isReservedClientId, LocalSession, placementsClientId } from "./local/lo
 export { LocalSubscriber } from "./local/local-subscriber.ts";
 export { saveSession, saveSubscription } from "./lifecycle/move-session.ts";
 export type { MessageTap } from "./delivery/message-tap.ts";
-export type { Arrival } from "./queue/newest-values.ts";
+export { type Arrival, newestValueKey } from "./queue/newest-values.ts";
 export { OutState } from "./queue/outbox.ts";
 export {
   type ClientWriter,

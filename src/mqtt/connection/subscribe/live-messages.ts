@@ -1,6 +1,13 @@
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
-import { type Arrival, DropReason, exceededLimit, putInOrder, type Session } from "../../session/mod.ts";
+import {
+  type Arrival,
+  DropReason,
+  exceededLimit,
+  newestValueKey,
+  putInOrder,
+  type Session,
+} from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { OutputReserve } from "../output/output-reserve.ts";
 
@@ -144,7 +151,9 @@ export class LiveMessages {
       for (const replay of this.#owner.pendingRetained ?? []) replay.sendAhead(session, topic, this);
     const isQos0 = publication.qos === 0 || subscription.qos === 0;
     // Outside the queue, QoS 0 would pass a retained message that waits for the client's window.
-    if (!isQos0 || !this.hasQueued(session) || this.#queuedTo?.has(topic) !== true)
+    const mayPass = isQos0 && this.hasQueued(session) && this.#queuedTo?.has(topic) === true;
+    // A newest value joins the queue anyway, and must stay replaceable there.
+    if (!mayPass || newestValueKey(session, publication, subscription) !== null)
       session.deliverAdmitted(publication, subscription, retain);
     else if (putInOrder(session.queue, publication, subscription, retain)) this.noteQueued(session, topic);
     else session.drop(DropReason.slowConsumer, publication);

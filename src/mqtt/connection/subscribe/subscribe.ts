@@ -90,7 +90,8 @@ export function subscribe(
   if (session.persistent && dependencies.journal.admit("add") !== "admitted" && !hasSubscription(session, wanted)) {
     return "unstored";
   }
-  const isNew = session.subscriptions.get(target) === null;
+  const existing = session.subscriptions.get(target);
+  const isNew = existing === null;
   const needsRoom = isNew && reservationFor(session, target) === null;
   const reached = needsRoom ? limitFor(connection, session, target.filter) : null;
   if (reached !== null) {
@@ -98,6 +99,8 @@ export function subscribe(
     return ReasonCode.quotaExceeded;
   }
   if (needsRoom && !admitsSubscription(connection, session, local.filter)) return ReasonCode.quotaExceeded;
+  // The buffered messages keep the QoS at which they were routed.
+  if (!isNew && existing.qos !== qos) connection.live?.flush(session);
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
   const subscription = subscribeSession(session, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);
