@@ -60,6 +60,7 @@ class Job {
     const routing = this.#broker.routingOf(this.#message);
     const isRouted = routing.accepted !== "no" && this.#members.some(({ possible }) => overlaps(possible, routing));
     for (const [index, delivery] of this.#deliveries.entries()) {
+      if (this.#broker.isRevived(delivery.connection)) continue;
       const session = this.#sessionOf(delivery);
       if (!isRouted || delivery.retain || session === undefined) return "unexpected";
       if (this.#exceedsWindow(delivery)) return "window";
@@ -129,6 +130,7 @@ class Job {
     const [first] = this.#deliveries;
     // A QoS 0 message does not wait in the backlog, but at its member.
     if (first === undefined || first.qos === 0 || (first.dup && first.qos === 2)) return false;
+    if (this.#wasHeldAtTakeover(first)) return false;
     const routedAt = this.#broker.routingOf(this.#message).to;
     return trace.settled.some((to) => {
       const from = to - patienceMilliseconds;
@@ -143,6 +145,13 @@ class Job {
       );
       return this.#available(from, to).some(({ qos }) => qos > 0 || !mayBeMixed);
     });
+  }
+
+  /** Returns true if the member may have got the job just before a takeover. It keeps the job like one in flight. */
+  #wasHeldAtTakeover(delivery: Delivery): boolean {
+    const { from, to } = this.#broker.routingOf(this.#message);
+    const connections = this.#sessionOf(delivery)?.connections ?? [];
+    return connections.some(({ end, leftAt }) => end === "takeover" && leftAt > from && leftAt < to);
   }
 
   /** Returns true if the message may have been lost with a connection or a process, which nobody counts. */

@@ -1,5 +1,5 @@
 // Jobs keep their order across a worker's groups.
-import { mayWait } from "./drop-ledger.ts";
+import { hadFullWindow, mayReplay, mayWait } from "./drop-ledger.ts";
 import { overlaps, type ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
 import { type Delivery, type Message, nameOf, storeFaults } from "./trace.ts";
@@ -35,9 +35,13 @@ function mustFollow(broker: ReferenceBroker, early: Identified, late: Identified
 }
 
 /** Each case needs evidence in the trace that the client could not have been sent the older message. */
-function mayPass({ trace, sessions }: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+function mayPass(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+  const { trace, sessions } = broker;
   const period = { from: trace.settledBefore(late.message.sentAt), to: late.at };
   if (trace.had(storeFaults, period.from, period.to) || trace.had(["crash"], period.from, period.to)) return true;
+  // QoS 0 passes a job that follows the retained message of its topic, which waits for the window.
+  const followsRetained = early.topic !== late.topic && mayReplay(trace, session, broker.routingOf(late.message));
+  if (early.qos === 0 && followsRetained && hadFullWindow(session, early.connection, period)) return true;
   // A job may have been with another member, or in a group that the client had not joined.
   const members = sessions.flatMap((owner) => owner.subscriptions.map((each) => ({ owner, ...each })));
   for (const { owner, filter, possible, certain } of members) {

@@ -88,7 +88,8 @@ export function* checkDeliveries(broker: ReferenceBroker): Generator<Violation> 
     const { message, group, retain, dup, at, connection } = delivery;
     if (message === null) continue;
     const detail = `${nameOf(message)} to ${connection.options.client} at ${Math.floor(at)}`;
-    if (at < broker.routingOf(message).from || (group === null && !retain && !expected.has(delivery)))
+    const hasCause = group !== null || retain || expected.has(delivery) || broker.isRevived(connection);
+    if (at < broker.routingOf(message).from || !hasCause)
       yield { rule: message.isWill ? "unexpected-will" : "unexpected", detail };
     if (!dup && at > broker.expiryOf(message).to) yield { rule: "expired-delivery", detail };
   }
@@ -113,6 +114,9 @@ export function mayRepeat(trace: Trace, first: Delivery, again: Delivery): boole
   if (hasCrashed && !isStored && (isWill || resentAt !== null)) return true;
   // [MQTT-3.8.4-8] A QoS 1 message may be repeated to a subscription with QoS 0.
   if (hasCrashed && first.qos === 0 && first.message?.qos === 1) return true;
+  // Another shard's inbox entry is delivered again after a crash, and the offline session queues that copy.
+  if (hasCrashed && first.qos === 0 && trace.shardsMax > 1 && trace.setup.settings.queue_qos0_messages === true)
+    return first.message?.qos === 2;
   if (first.qos === 0 || isConfirmed(trace, first)) return false;
   return first.qos === 2 ? again.isRecognized : again.dup || again.group !== null || hasCrashed;
 }
@@ -170,6 +174,9 @@ function mayNeedDisk(broker: ReferenceBroker, message: Message): boolean {
   if (trace.connections.some(({ openedAt }) => openedAt > since && openedAt < to)) return true;
   return broker.copies.some(({ message: copied, session, group }) => {
     if (copied === message && group !== null && groupsNeedDisk) return true;
+    // A job that is too large for its member returns to the group.
+    const mayBeTooLarge = message.size === "large" && session.connections.some(({ options }) => options.smallPackets);
+    if (copied === message && group !== null && mayBeTooLarge) return true;
     if (copied !== message || session.connections.every(({ options }) => options.expirySeconds === 0)) return false;
     const connection = session.connections.find((each) => isResponsive(each, since, to));
     const recent = session.deliveries.filter(({ at, qos }) => qos > 0 && at > since && at < to);

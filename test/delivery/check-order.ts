@@ -3,7 +3,7 @@ import { hadFullWindow, mayReplay } from "./drop-ledger.ts";
 import { legacyClient } from "./history.ts";
 import type { ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
-import { type Delivery, type Message, nameOf, type Violation } from "./trace.ts";
+import { type Delivery, type Message, nameOf, type Period, type Violation } from "./trace.ts";
 
 type Identified = Delivery & { readonly message: Message };
 
@@ -36,7 +36,8 @@ function ruleOf(early: Identified, late: Identified): string {
 }
 
 function mayPass(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
-  if (passesWindow(broker, session, early, late)) return true;
+  if (passesWindow(broker, session, early, late) || passesFullQueue(broker, session, early)) return true;
+  if (isDropUndone(broker, session, late)) return true;
   const isNewest = broker.isNewestValue(early.topic);
   // Between shards, a failing store holds up neither QoS 0, nor wills, nor messages for sessions that are not stored.
   const isUnstored = early.connection.options.expirySeconds === 0 && late.message.acknowledgedAt > early.at;
@@ -65,6 +66,27 @@ function passesWindow({ trace }: ReferenceBroker, session: Session, early: Ident
   return hadFullWindow(session, early.connection, period) || trace.had(["failing"], period.from, period.to);
 }
 
+/** A queue holds only as many QoS 0 messages for the sake of their order as its message limit. */
+function passesFullQueue({ trace, copies }: ReferenceBroker, session: Session, early: Identified): boolean {
+  if (early.qos > 0) return false;
+  const since = trace.settledBefore(early.at);
+  const waiting = copies.filter(({ session: receiver, message, qosMin, deliveries }) => {
+    if (receiver !== session || qosMin > 0 || message === early.message || message.sentAt > early.at) return false;
+    return deliveries.some(({ at }) => at > since);
+  });
+  return waiting.length >= (trace.setup.settings.max_in_mem_pending_messages ?? Infinity);
+}
+
+/** Returns true if a crash may have brought back a message that had been dropped or replaced just before. */
+function isDropUndone({ trace }: ReferenceBroker, session: Session, late: Identified): boolean {
+  return trace.drops.some(
+    ({ client, message, at }) =>
+      client === session.client &&
+      message === late.message &&
+      trace.had(["crash"], at, Math.min(late.at, trace.settledAfter(at))),
+  );
+}
+
 /** Returns true if the session subscribed while a failing store held the retained value on its way between shards. */
 function isUncommittedValue({ trace }: ReferenceBroker, { subscriptions }: Session, value: Message): boolean {
   return (
@@ -88,6 +110,7 @@ function mayHaveWaited(broker: ReferenceBroker, session: Session, late: Identifi
   const { options, acceptedAt, sessionPresent } = late.connection;
   const since = trace.settledBefore(late.message.sentAt);
   if (sessionPresent && acceptedAt > since) return true;
+  if (mayTakeTurns(broker, session, { from: since, to: late.at })) return true;
   const open = session.deliveries.filter(
     ({ qos, at, acknowledgedAt }) => qos > 0 && at <= late.at && acknowledgedAt > since,
   );
@@ -97,6 +120,14 @@ function mayHaveWaited(broker: ReferenceBroker, session: Session, late: Identifi
   if (!trace.setup.durable || session.connections.every((each) => each.options.expirySeconds === 0)) return false;
   const dropped = trace.drops.filter(({ client, at }) => client === session.client && at > since && at < late.at);
   return open.some(({ qos }) => qos === 2) || dropped.some(({ message }) => (message?.qos ?? 2) === 2);
+}
+
+/** Returns true if a job may have waited for the session, whose own messages then queue for their turn. */
+function mayTakeTurns({ copies, trace }: ReferenceBroker, session: Session, { from, to }: Period): boolean {
+  return copies.some(({ session: member, group, message, routing }) => {
+    if (member !== session || group === null || routing.from > to) return false;
+    return trace.deliveries.some((job) => job.message === message && job.group === group && job.at > from);
+  });
 }
 
 /** While a newest-value topic waits in a queue, no other newest-value topic gets several turns. */

@@ -8,6 +8,7 @@ import {
   isResponsive,
   type Message,
   type Period,
+  stops,
   storeFaults,
   type Trace,
 } from "./trace.ts";
@@ -98,14 +99,20 @@ export function hadFullWindow({ deliveries }: Session, { options }: Connection, 
 }
 
 /** Returns true if a QoS 0 delivery may wait for the window: a will, or a message that follows a will on its topic. */
-export function mayWait({ trace }: ReferenceBroker, { connection, topic, sentAt }: Message): boolean {
-  return trace.messages.some(
-    (will) =>
-      will.isWill &&
-      will.connection.options.client === connection.options.client &&
-      (will.connection === connection ? trace.settledBefore(will.sentAt) <= sentAt : will.topic === topic) &&
-      will.connection.openedAt <= sentAt,
-  );
+export function mayWait({ trace }: ReferenceBroker, { connection, topic, sentAt, retain }: Message): boolean {
+  // After a restart or a handoff, the wills in a queue are unknown, so every message that may be a status follows them.
+  const mayBeUnknown =
+    (trace.shardsMax > 1 || trace.had(stops, 0, sentAt)) &&
+    trace.connections.some(({ sessionPresent, openedAt }) => sessionPresent && openedAt < trace.settledAfter(sentAt));
+  if (mayBeUnknown && (retain === true || connection.options.will?.topic === topic)) return true;
+  return trace.messages.some((will) => {
+    if (!will.isWill || will.connection.options.client !== connection.options.client) return false;
+    // A connection's last messages count as wills if they arrive while its will is being published.
+    const since = trace.settledBefore(will.sentAt);
+    if (will.connection === connection) return since <= sentAt;
+    const last = trace.messages.filter((each) => each.connection === will.connection && each.sentAt >= since);
+    return will.connection.openedAt <= sentAt && last.some((each) => each.topic === topic);
+  });
 }
 
 /** Returns true if the session's queue may have been full of other messages that had not expired. */

@@ -3,7 +3,7 @@
 // deliver, and which copies Akasa may deliver.
 import { groups } from "./history.ts";
 import { laterConnections, type Session, sessionsOf, timerSlackMilliseconds } from "./reference-sessions.ts";
-import { type Delivery, type Message, type Period, stops, storeFaults, type Trace } from "./trace.ts";
+import { type Connection, type Delivery, type Message, type Period, stops, storeFaults, type Trace } from "./trace.ts";
 
 /** Whether a message was accepted, and the period in which it was routed. */
 export interface Routing extends Period {
@@ -52,6 +52,16 @@ export class ReferenceBroker {
   /** Returns true if `one` precedes `other` in every correct outcome. */
   precedes(one: Message, other: Message): boolean {
     return this.isPublishedBefore(one, other) || this.routingOf(one).to < this.routingOf(other).from;
+  }
+
+  /** Returns true if the connection has a session whose end a failing store could not record before a crash. */
+  isRevived(connection: Connection): boolean {
+    const [first] = this.sessions.find(({ connections }) => connections.includes(connection))?.connections ?? [];
+    if (first?.sessionPresent !== true) return false;
+    const { trace } = this;
+    return trace.outages.some(
+      ({ kind, from }) => kind === "crash" && from < first.openedAt && trace.had(["failing"], from, from),
+    );
   }
 
   policyOf({ topic }: Message): string {

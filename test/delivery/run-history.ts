@@ -21,6 +21,9 @@ const silenceMilliseconds = 124;
 /** The broker checks the size of its store, and retries a failed write, once a second. */
 const storeCheckMilliseconds = 1200;
 
+/** After a shard's crash, the other shards wait half a second for its inbox entries. */
+const orphanMilliseconds = 700;
+
 /** Returns the observations. An exception in the broker is one of the trace's violations. */
 export async function runHistory({ setup, steps }: History): Promise<Trace> {
   const run = new HistoryRun(setup);
@@ -39,6 +42,8 @@ class HistoryRun {
   /** Connections that a new connection has replaced. The broker may still read their input. */
   readonly #replaced: ScriptedClient[] = [];
   #broker: SimulatedBroker;
+  /** The time until which messages may wait for a crashed shard. */
+  #orphansUntil = 0;
 
   constructor(setup: Setup) {
     this.trace = new Trace(setup, () => this.#broker.now);
@@ -127,6 +132,7 @@ class HistoryRun {
       const recent = trace.messages.filter(({ isWill, sentAt, resentAt }) => !isWill && (resentAt ?? sentAt) > since);
       await this.#broker.advance((recent.length / rate) * 1000 + 200);
     }
+    if (this.#orphansUntil > this.#broker.now) await this.#broker.advance(this.#orphansUntil - this.#broker.now);
     const replaced = this.#replaced.splice(0);
     await this.#broker.advance(1500, () => replaced.every(({ isClosed }) => isClosed));
     await this.#broker.drain();
@@ -181,6 +187,7 @@ class HistoryRun {
       if (client.state !== "offline") client.perform({ do: "close", client: client.connection.options.client });
     await this.#broker.crashShard();
     outage.to = trace.record("started");
+    this.#orphansUntil = this.#broker.now + orphanMilliseconds;
   }
 
   async #finish(): Promise<void> {
@@ -191,9 +198,9 @@ class HistoryRun {
       else this.#connect({ do: "connect", client, shard: connection.options.shard, expirySeconds: longSeconds });
     }
     await this.#step({ do: "settle" });
-    // Jobs stay after the last UNSUBSCRIBE, until a member takes them.
+    // Jobs stay after the last UNSUBSCRIBE, or if only a QoS 0 member could receive them, until a worker takes them.
     for (const filter of groups.filter((group) =>
-      this.trace.changes.some((each) => each.filter === group && each.options === null),
+      this.trace.changes.some((each) => each.filter === group && (each.options?.qos ?? 0) === 0),
     )) {
       this.#connect({ do: "connect", client: `worker${groups.indexOf(filter)}`, shard: 0, expirySeconds: 0 });
       await this.#step({ do: "subscribe", client: `worker${groups.indexOf(filter)}`, filter, qos: 1 });

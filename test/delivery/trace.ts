@@ -129,7 +129,8 @@ export class Trace {
   mayDelayResponse(connection: Connection, from: number, to: number): boolean {
     return this.messages.some(
       (earlier) =>
-        earlier.connection === connection &&
+        earlier.connection.options.client === connection.options.client &&
+        (earlier.connection === connection || (earlier.resentAt ?? 0) > connection.openedAt) &&
         earlier.qos === 1 &&
         earlier.sentAt < from &&
         Math.min(earlier.acknowledgedAt, earlier.refusedAt) > to &&
