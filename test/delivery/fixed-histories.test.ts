@@ -145,6 +145,13 @@ history("no older value follows a newest value that has replaced a retained one"
   publish("newest/0"),
 ]);
 
+history("QoS 0 passes a retained replay at the queue limit, and is not lost", { max_in_mem_pending_messages: 2 }, [
+  publish("t/0", { retain: true }),
+  subscriber("a", "t/1", { ...slow, expirySeconds: 0 }),
+  [publish("t/1"), settle, subscribe("a", "t/0"), settle],
+  [repeat(5, publish("t/0", { qos: 0 })), wait].flat(),
+]);
+
 history("a message that waits for a retained replay keeps its QoS when its subscription changes", {}, [
   publish("t/0", { retain: true }),
   subscriber("a", "t/1", { ...slow, expirySeconds: 0 }),

@@ -153,10 +153,10 @@ export class LiveMessages {
     // Outside the queue, QoS 0 would pass a retained message that waits for the client's window.
     const mayPass = isQos0 && this.hasQueued(session) && this.#queuedTo?.has(topic) === true;
     // A newest value joins the queue anyway, and must stay replaceable there.
-    if (!mayPass || newestValueKey(session, publication, subscription) !== null)
-      session.deliverAdmitted(publication, subscription, retain);
-    else if (putInOrder(session.queue, publication, subscription, retain)) this.noteQueued(session, topic);
-    else session.drop(DropReason.slowConsumer, publication);
+    const needsPlace = mayPass && newestValueKey(session, publication, subscription) === null;
+    // Without room in the queue, it passes, because order is never paid for with loss.
+    if (needsPlace && putInOrder(session.queue, publication, subscription, retain)) this.noteQueued(session, topic);
+    else session.deliverAdmitted(publication, subscription, retain);
   }
 
   /** Makes the topic's QoS 0 messages follow the message that the session has queued last. */
