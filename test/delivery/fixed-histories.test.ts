@@ -59,6 +59,17 @@ history("a group keeps the jobs of a member that unsubscribes and ends its sessi
   connect("a", { cleanStart: true }),
 ]);
 
+history("a group keeps the jobs that are bound to its last member", { shared_subscription_mode: "HashTopicName" }, [
+  subscriber("a", pool, slow),
+  repeat(3, publish("job/0")),
+  settle,
+  { do: "unsubscribe", client: "a", filter: pool },
+  { do: "disconnect", client: "a" },
+  settle,
+  subscriber("b", pool),
+  wait,
+]);
+
 history("a new member gets the backlog of an offline member", {}, [
   subscriber("a", pool),
   { do: "disconnect", client: "a" },

@@ -1,7 +1,7 @@
 // Returns the messages in a member's session to their groups. A session holds its messages in flight, the messages that
 // a strategy with affinity has bound to it, and the queues that earlier releases stored.
 import { filterText, parseFilter } from "../../../foundation/protocol/mod.ts";
-import { GroupName, Readiness, type SharedGroup, type Subscription } from "../../router/mod.ts";
+import { GroupName, hasAffinity, Readiness, type SharedGroup, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { dropQueued } from "../delivery/drop-message.ts";
 import type { DurableQueue } from "../stored/durable-queue.ts";
@@ -100,10 +100,11 @@ export class MemberReturns {
     void this.#returnStored(session, durable, groups.filter(isWanted), { ...everything, isWanted }).then(finish);
   }
 
-  /** Keeps the group's waiting jobs for as long as the session lives. */
+  /** Keeps the group's waiting jobs, including those that are bound to the member, for as long as the session lives. */
   #reserve(session: Session, group: SharedGroup, { qos }: Subscription): void {
     const target = counterpartOf(group);
-    const hasJobs = (this.#backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
+    const bound = hasAffinity(this.#context.settings.sharedStrategy) ? session.queued : 0;
+    const hasJobs = bound + (this.#backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
     // The members on other shards may be leaving too.
     const isLast = (qos === 0 ? group.size : group.size - group.qos0Count) === 1;
     if (!hasJobs || !isLast || Buffer.byteLength(filterText(target)) > 0xffff) return;
