@@ -417,6 +417,26 @@ handoff("moved jobs keep their turns when a member of another group returns a jo
   connect("w", { receiveMaximum: 1 }),
 ]);
 
+function retainedByA(topic: string): Step {
+  return { do: "publish", client: "a", topic, qos: 1, retain: true };
+}
+
+handoff("the retained value of a client's next connection replaces the values of the previous one", {}, [
+  [connect("a", { shard: 1, expirySeconds: 0 }), settle],
+  [2, 0, 1, 2].flatMap((shard): Step[] => [
+    // This commit is running while the next change waits.
+    retainedByA("t/1"),
+    { do: "run", passes: 1 },
+    retainedByA("t/0"),
+    connect("a", { shard, expirySeconds: 0 }),
+    retainedByA("t/0"),
+    settle,
+    ...subscriber("b", "t/0", { cleanStart: true }),
+    { do: "unsubscribe", client: "b", filter: "t/0" },
+    settle,
+  ]),
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

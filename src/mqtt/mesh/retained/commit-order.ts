@@ -78,6 +78,11 @@ export class CommitOrder implements RetainedListener {
     return this.#previews.size > 0;
   }
 
+  /** Returns true if the local change with this timestamp may not be committed yet. */
+  isUncommitted(timestamp: number): boolean {
+    return this.hasPreviews && timestamp > (this.#committedUpTo.get(timestamp % shardsMax) ?? 0);
+  }
+
   /** Shows another shard's change, unless it is already committed or a later change is shown. */
   preview(topic: RetainedTopic, change: Publication, timestamp: number): void {
     const { retained } = this.#dependencies;

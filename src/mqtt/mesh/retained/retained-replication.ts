@@ -30,6 +30,8 @@ export class RetainedReplication {
   readonly #mesh: Mesh;
   readonly #byClock: ClockOrder;
   readonly #byCommit: CommitOrder;
+  /** By publisher, the timestamp of its latest durable change on this shard, until a tick after the commit. */
+  readonly #latestChanges = new Map<string, number>();
   /** True once the stored messages are in memory. Earlier previews are ignored; their commits follow. */
   #isFollowing = false;
   #isCleaning = false;
@@ -65,7 +67,13 @@ export class RetainedReplication {
     if (will === null || !journal.isReplicated) journal.log.previewed(timestamp);
     else journal.log.willPreviewed(timestamp, { ...will, topic: change.topic.name });
     this.#byCommit.changed(change.topic.name, timestamp, previous);
+    this.#latestChanges.set(change.publisherId, timestamp);
     return timestamp;
+  }
+
+  /** Returns true if a change that the client makes on another shard could be committed before a change made here. */
+  hasUncommitted(clientId: string): boolean {
+    return this.#byCommit.isUncommitted(this.#latestChanges.get(clientId) ?? 0);
   }
 
   /** Writes the fields that follow the message in a {@link Record.retained}. */
@@ -151,7 +159,9 @@ export class RetainedReplication {
 
   /** True if {@link onTick} has nothing to clean up. */
   get isIdle(): boolean {
-    return this.#byClock.tombstones.size === 0 && !this.#byCommit.hasPreviews && this.lagging.size === 0;
+    return (
+      this.#byClock.tombstones.size + this.lagging.size + this.#latestChanges.size === 0 && !this.#byCommit.hasPreviews
+    );
   }
 
   /** Call about ten times per second. */
@@ -161,6 +171,8 @@ export class RetainedReplication {
     for (const [shard, link] of links)
       if (!backPressure.isStuck(shard) && this.lagging.delete(shard)) this.#sendAll(link);
     if (this.#mesh.sharedJournal?.admit("add") === "admitted") this.#byCommit.onTick();
+    for (const clientId of this.#latestChanges.keys())
+      if (!this.hasUncommitted(clientId)) this.#latestChanges.delete(clientId);
     if (++this.#ticks % ticksPerCleanup > 0 || this.#isCleaning) return;
     if (this.#byClock.tombstones.size > 0) void this.#dropTombstones();
   }

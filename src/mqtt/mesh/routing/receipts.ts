@@ -54,17 +54,18 @@ export class Receipts {
 
   /** Resolves when the client can publish on another shard without overtaking its messages; null if it can now. */
   ofClient(clientId: string): Promise<void> | null {
-    const { links, forwarding, journal } = this.#mesh;
+    const { links, forwarding, journal, replication } = this.#mesh;
     const sent = forwarding?.sent;
     const hasEntries = sent?.isEmpty === false && [...sent.slots()].some((slot) => sent.lastOf(slot, clientId) > 0);
     const hasLeft = this.#left.has(clientId) || this.#leftEarlier?.has(clientId) === true;
-    if (!hasEntries && !hasLeft) return null;
+    const hasWrites = hasEntries || replication.hasUncommitted(clientId);
+    if (!hasWrites && !hasLeft) return null;
     const asked = [...links.values()].filter(
       (link) => (hasLeft && link.sentMessages > link.confirmedMessages) || this.unconfirmed(link, clientId) > 0,
     );
     const receipts = this.#collect(this.#entriesAt(asked, clientId));
-    // The commit orders the inboxes that no receipt covers: in this slot and on crashed shards.
-    const mustCommit = hasEntries && journal.pending > journal.committed && journal.admit("replace") === "admitted";
+    // The commit orders what no receipt covers: retained messages, and the inboxes of this slot and of crashed shards.
+    const mustCommit = hasWrites && journal.pending > journal.committed && journal.admit("replace") === "admitted";
     return mustCommit ? journal.attempted().then(() => receipts) : receipts;
   }
 
