@@ -169,6 +169,9 @@ const impossible = [
   ...["streams", "queues"].map((kind) => `DELETE /${kind}/{name}/messages`),
 ];
 
+/** Each test sends hundreds of requests, and some run in a low-priority thread, so its time depends on other work. */
+const within = 720_000;
+
 for (const [setup, overrides, runs] of [
   ["one shard, durability memory", { shards: 1, durability: "memory" }, usualRuns],
   ["two shards, durability local", { shards: 2, durability: "local" }, 3],
@@ -176,8 +179,7 @@ for (const [setup, overrides, runs] of [
   scenario(
     `every route takes what the OpenAPI document allows, or says why not: ${setup}`,
     async () => tryAllowed(await given(overrides), runs),
-    // Hundreds of requests change a file in a low-priority thread, so their sum depends on the machine's other work.
-    { within: 720_000 },
+    { within },
   );
 }
 
@@ -227,47 +229,55 @@ async function tryAllowed(found: Given, runs: number): Promise<void> {
   );
 }
 
-scenario("every route names the key that the OpenAPI document forbids, and changes nothing", async () => {
-  const found = await given();
-  await using _api = found.api;
-  const before = await found.state();
-  let tried = 0;
-  for (const route of found.routes) {
-    const wrong = found.requests.forbidden(route);
-    if (wrong === null) continue;
-    await tryAll(route, wrong, async ({ field, ...request }) => {
-      tried++;
-      const { status, errors = [] } = await problemIn(await send(found, route, request, "admin"));
-      assert.equal(status, 400);
-      const told = errors.find((one) => one.field === field);
-      assert.ok(told !== undefined && told.expected !== "", `${field} is not named: ${JSON.stringify(errors)}`);
-    });
-  }
-  assert.ok(tried > 300, `only ${tried} requests`);
-  assert.equal(await found.state(), before);
-});
-
-scenario("every route refuses unauthorized callers, and bodies that are too large or not JSON", async () => {
-  const found = await given();
-  await using _api = found.api;
-  const before = await found.state();
-  const lesser: Readonly<Record<string, Role | null>> = { viewer: null, operator: "viewer", admin: "operator" };
-  for (const route of found.routes) {
-    const [request] = fc.sample(found.requests.allowed(route), { seed, numRuns: 1 });
-    assert.ok(request !== undefined);
-    if (route.role !== null) {
-      assert.equal((await problemIn(await send(found, route, request, null))).status, 401, route.path);
-      const role = lesser[route.role] ?? null;
-      if (role !== null)
-        assert.equal((await problemIn(await send(found, route, request, role))).status, 403, route.path);
+scenario(
+  "every route names the key that the OpenAPI document forbids, and changes nothing",
+  async () => {
+    const found = await given();
+    await using _api = found.api;
+    const before = await found.state();
+    let tried = 0;
+    for (const route of found.routes) {
+      const wrong = found.requests.forbidden(route);
+      if (wrong === null) continue;
+      await tryAll(route, wrong, async ({ field, ...request }) => {
+        tried++;
+        const { status, errors = [] } = await problemIn(await send(found, route, request, "admin"));
+        assert.equal(status, 400);
+        const told = errors.find((one) => one.field === field);
+        assert.ok(told !== undefined && told.expected !== "", `${field} is not named: ${JSON.stringify(errors)}`);
+      });
     }
-    if (request.type !== "application/json") continue;
-    const broken = { ...request, body: '{"a":' };
-    assert.equal((await problemIn(await send(found, route, broken, "admin"))).status, 400, route.path);
-    const unknown = { ...request, type: "application/xml", body: "<a/>" };
-    assert.equal((await problemIn(await send(found, route, unknown, "admin"))).status, 415, route.path);
-    const large = { ...request, body: `"${"x".repeat(17 * 1024 * 1024)}"` };
-    assert.equal((await problemIn(await send(found, route, large, "admin"))).status, 413, route.path);
-  }
-  assert.equal(await found.state(), before);
-});
+    assert.ok(tried > 300, `only ${tried} requests`);
+    assert.equal(await found.state(), before);
+  },
+  { within },
+);
+
+scenario(
+  "every route refuses unauthorized callers, and bodies that are too large or not JSON",
+  async () => {
+    const found = await given();
+    await using _api = found.api;
+    const before = await found.state();
+    const lesser: Readonly<Record<string, Role | null>> = { viewer: null, operator: "viewer", admin: "operator" };
+    for (const route of found.routes) {
+      const [request] = fc.sample(found.requests.allowed(route), { seed, numRuns: 1 });
+      assert.ok(request !== undefined);
+      if (route.role !== null) {
+        assert.equal((await problemIn(await send(found, route, request, null))).status, 401, route.path);
+        const role = lesser[route.role] ?? null;
+        if (role !== null)
+          assert.equal((await problemIn(await send(found, route, request, role))).status, 403, route.path);
+      }
+      if (request.type !== "application/json") continue;
+      const broken = { ...request, body: '{"a":' };
+      assert.equal((await problemIn(await send(found, route, broken, "admin"))).status, 400, route.path);
+      const unknown = { ...request, type: "application/xml", body: "<a/>" };
+      assert.equal((await problemIn(await send(found, route, unknown, "admin"))).status, 415, route.path);
+      const large = { ...request, body: `"${"x".repeat(17 * 1024 * 1024)}"` };
+      assert.equal((await problemIn(await send(found, route, large, "admin"))).status, 413, route.path);
+    }
+    assert.equal(await found.state(), before);
+  },
+  { within },
+);
