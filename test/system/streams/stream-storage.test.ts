@@ -60,21 +60,26 @@ async function isRefusing(running: RunningBroker): Promise<boolean> {
   return (await running.broker.read()).gauges.storeRefuses;
 }
 
-scenario("a stream's disk use stays within twice max_bytes plus the stated constant", async () => {
-  const folder = temporaryFolder("stream-storage");
-  const max_bytes = 8 * megabyte;
-  await using running = await start(folder, { streams: { log: { filter: "log", max_bytes } } });
-  const payloads = Array.from({ length: 40 }, () => randomBytes(50_000));
-  for (let round = 0; round < 40; round++) {
-    await Promise.all(Array.from({ length: 4 }, () => publish(running, "log", payloads)));
-    assert.ok(sizeOf(folder) < 2 * max_bytes + overheadBytes, `${sizeOf(folder)} bytes in round ${round}`);
-  }
-  await eventually(() => assert.ok(sizeOf(join(folder, "store")) < 2 * max_bytes + 16 * megabyte));
-  const oldest = await (await subscribe(running, "$stream/log@earliest")).receive();
-  assert.equal(userProperty(oldest, "akasa-offset"), "6241");
-  assert.ok(payloads.some((payload) => payload.equals(oldest.payload)));
-  assert.equal(await errorsOf(running), "");
-});
+scenario(
+  "a stream's disk use stays within twice max_bytes plus the stated constant",
+  async () => {
+    const folder = temporaryFolder("stream-storage");
+    const max_bytes = 8 * megabyte;
+    await using running = await start(folder, { streams: { log: { filter: "log", max_bytes } } });
+    const payloads = Array.from({ length: 40 }, () => randomBytes(50_000));
+    for (let round = 0; round < 40; round++) {
+      await Promise.all(Array.from({ length: 4 }, () => publish(running, "log", payloads)));
+      assert.ok(sizeOf(folder) < 2 * max_bytes + overheadBytes, `${sizeOf(folder)} bytes in round ${round}`);
+    }
+    await eventually(() => assert.ok(sizeOf(join(folder, "store")) < 2 * max_bytes + 16 * megabyte));
+    const oldest = await (await subscribe(running, "$stream/log@earliest")).receive();
+    assert.equal(userProperty(oldest, "akasa-offset"), "6241");
+    assert.ok(payloads.some((payload) => payload.equals(oldest.payload)));
+    assert.equal(await errorsOf(running), "");
+  },
+  // It writes 320 MB, so its time depends on the other users of the disk.
+  { within: 300_000 },
+);
 
 for (const [kind, name, operation] of [
   ["stream", "log", "deleteStream"],
