@@ -67,7 +67,8 @@ export class RetainedReplication {
     if (will === null || !journal.isReplicated) journal.log.previewed(timestamp);
     else journal.log.willPreviewed(timestamp, { ...will, topic: change.topic.name });
     this.#byCommit.changed(change.topic.name, timestamp, previous);
-    this.#latestChanges.set(change.publisherId, timestamp);
+    // A will holds back only the messages of the next connection, not its CONNACK; see `WillGate`.
+    if (will === null) this.#latestChanges.set(change.publisherId, timestamp);
     return timestamp;
   }
 
