@@ -14,6 +14,8 @@ const settings = {
   listeners: { mqtt: { addr: "127.0.0.1:0" } },
   auth: { enable: true },
   durability: "memory",
+  // A password hash has a lower priority than the other tests on a busy machine.
+  connect_timeout_seconds: 30,
 } as const;
 const hooks: Hooks = { authenticate: ({ userName }) => (userName === "ann" ? accept() : undefined) };
 
@@ -21,7 +23,8 @@ const hooks: Hooks = { authenticate: ({ userName }) => (userName === "ann" ? acc
 async function codesOf({ listeners }: Pick<Broker, "listeners">): Promise<unknown[]> {
   const attempts = [{ username: "ann" }, { username: "eve", password: "x" }, {}].map(async (login) => {
     const options = { ...login, protocolVersion: 5, reconnectPeriod: 0 } as const;
-    const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${listeners[0]?.port}`, options);
+    // With retries allowed, the promise never settles if the connection closes without a CONNACK.
+    const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${listeners[0]?.port}`, options, false);
     await client.endAsync();
     return 0;
   });

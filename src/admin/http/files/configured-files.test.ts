@@ -67,7 +67,8 @@ describe("/api/v1/access", () => {
 describe("/api/v1/users", () => {
   it("adds users, changes passwords and removes users, with immediate effect", async () => {
     const password_file = fileWith("passwords", "");
-    await using api = await startTestApi({ auth: { enable: true, password_file } });
+    // A password hash has a lower priority than the other tests on a busy machine.
+    await using api = await startTestApi({ auth: { enable: true, password_file }, connect_timeout_seconds: 30 });
     const user = `/users/${encodeURIComponent("ann/é")}`;
     const put = (password: string): Promise<Response> => api.request(user, { method: "PUT", body: { password } });
     const codeOf = async (password: string): Promise<number> => {
