@@ -139,12 +139,28 @@ class Job {
       const isSlow = (each: Connection): boolean =>
         each.openedAt < to && each.leftAt > from && !isResponsive(each, from, to);
       if (!this.#isBalanced && connections.some(isSlow)) return false;
+      if (this.#excludingConnections().some(isSlow)) return false;
       // A QoS 0 member gets only new messages while the group may have a QoS 1 or 2 member, or its reservation.
       const mayBeMixed = this.#members.some(
         ({ qos, possible, session }) => qos > 0 && possible.from < to && session.end.to > from,
       );
       return this.#available(from, to).some(({ qos }) => qos > 0 || !mayBeMixed);
     });
+  }
+
+  /**
+   * Returns the members' connections if the job may have been too large for all of them when it arrived, and otherwise
+   * none. Such a job may be dropped, and waits for that in one member's queue.
+   */
+  #excludingConnections(): Connection[] {
+    if (this.#message.size !== "large") return [];
+    const { from, to } = this.#broker.routingOf(this.#message);
+    const small = ({ session }: Member): Connection[] =>
+      session.connections.filter(
+        ({ options, openedAt, leftAt }) => options.smallPackets && openedAt < to && leftAt > from,
+      );
+    const present = this.#members.filter(({ certain }) => certain.from < from && certain.to >= to);
+    return present.every((member) => small(member).length > 0) ? this.#members.flatMap(small) : [];
   }
 
   /** Returns true if the member may have got the job just before a takeover. It keeps the job like one in flight. */

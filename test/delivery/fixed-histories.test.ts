@@ -417,6 +417,21 @@ handoff("moved jobs keep their turns when a member of another group returns a jo
   connect("w", { receiveMaximum: 1 }),
 ]);
 
+history("a job that is too large for the only member may wait for its turn in that member's queue", {}, [
+  subscriber("a", pool, { ...slow, smallPackets: true }),
+  [publish("job/0"), publish("job/0", { size: "large" }), settle],
+  subscriber("b", pool),
+  wait,
+]);
+
+history("a job that is too large for a slow member goes to another member without delay", {}, [
+  subscriber("a", pool, { ...slow, smallPackets: true }),
+  [publish("job/0"), settle],
+  subscriber("b", pool),
+  repeat(5, publish("job/0", { size: "large" })),
+  wait,
+]);
+
 function retainedByA(topic: string): Step {
   return { do: "publish", client: "a", topic, qos: 1, retain: true };
 }
