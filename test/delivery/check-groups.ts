@@ -44,11 +44,17 @@ class Job {
   /** The members at the time of the message or later. */
   readonly #members: readonly Member[];
   readonly #deliveries: readonly Delivery[];
+  /** True if the message's shard may not have heard of a member's UNSUBSCRIBE yet. */
+  readonly #mayMissUnsubscribe: boolean;
 
   constructor(broker: ReferenceBroker, group: string, members: readonly Member[], message: Message) {
     this.#broker = broker;
     this.#message = message;
     this.#members = members.filter(({ possible }) => possible.to > message.sentAt);
+    const since = broker.trace.settledBefore(message.sentAt);
+    this.#mayMissUnsubscribe =
+      broker.trace.shardsMax > 1 &&
+      members.some(({ possible: { to }, session }) => to > since && to < message.sentAt && session.end.to > to);
     this.#deliveries = broker.trace.deliveries
       .filter((each) => each.message === message && each.group === group)
       // The last packets of a closed connection can arrive after their redelivery on another connection.
@@ -58,7 +64,8 @@ class Job {
   checkDeliveries(): string | null {
     const { trace } = this.#broker;
     const routing = this.#broker.routingOf(this.#message);
-    const isRouted = routing.accepted !== "no" && this.#members.some(({ possible }) => overlaps(possible, routing));
+    const hasMember = this.#mayMissUnsubscribe || this.#members.some(({ possible }) => overlaps(possible, routing));
+    const isRouted = routing.accepted !== "no" && hasMember;
     for (const [index, delivery] of this.#deliveries.entries()) {
       if (this.#broker.isRevived(delivery.connection)) continue;
       const session = this.#sessionOf(delivery);
@@ -167,7 +174,12 @@ class Job {
   #wasHeldAtTakeover(delivery: Delivery): boolean {
     const { from, to } = this.#broker.routingOf(this.#message);
     const connections = this.#sessionOf(delivery)?.connections ?? [];
-    return connections.some(({ end, leftAt }) => end === "takeover" && leftAt > from && leftAt < to);
+    const { trace } = this.#broker;
+    return connections.some(({ end, openedAt, leftAt }) => {
+      if (end !== "takeover" || leftAt <= from) return false;
+      // The member gets a job when the job is routed, or from the backlog when the member connects.
+      return leftAt < to || leftAt < Math.min(delivery.at, trace.settledAfter(openedAt));
+    });
   }
 
   /** Returns true if the message may have been lost with a connection or a process, which nobody counts. */

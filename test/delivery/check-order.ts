@@ -49,6 +49,7 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
     return true;
   if (early.retain && isUncommittedValue(broker, session, early.message)) return true;
   if (areWillsOfOneShutdown(broker, early.message, late.message)) return true;
+  if (areWillsOfOneCrash(broker, early.message, late.message)) return true;
   if (isNewest && early.topic === late.topic) return false;
   // A topic that changes during a replay is listed with its new value. The live copy follows in its place.
   if (early.retain && early.topic !== late.topic && mayReplay(broker.trace, session, broker.routingOf(early.message)))
@@ -104,6 +105,13 @@ function areWillsOfOneShutdown({ trace }: ReferenceBroker, early: Message, late:
   return early.isWill && late.isWill && early.connection.end === "restart" && late.connection.end === "takeover";
 }
 
+/** Returns true if a crash may have left both wills unpublished in the store, where each shard restores its own. */
+function areWillsOfOneCrash({ trace }: ReferenceBroker, early: Message, late: Message): boolean {
+  if (trace.shardsMax === 1 || !early.isWill || !late.isWill) return false;
+  const { leftAt } = late.connection;
+  return trace.had(["crash"], Math.max(leftAt, early.connection.openedAt), trace.settledAfter(leftAt));
+}
+
 /** Returns true if a broker with one shard might not have sent the message immediately. */
 function mayHaveWaited(broker: ReferenceBroker, session: Session, late: Identified): boolean {
   const { trace } = broker;
@@ -126,7 +134,9 @@ function mayHaveWaited(broker: ReferenceBroker, session: Session, late: Identifi
 function mayTakeTurns({ copies, trace }: ReferenceBroker, session: Session, { from, to }: Period): boolean {
   return copies.some(({ session: member, group, message, routing }) => {
     if (member !== session || group === null || routing.from > to) return false;
-    return trace.deliveries.some((job) => job.message === message && job.group === group && job.at > from);
+    const jobs = trace.deliveries.filter((job) => job.message === message && job.group === group);
+    if (jobs.length > 0) return jobs.some(({ at }) => at > from);
+    return trace.drops.some(({ client, at }) => client?.startsWith("$backlog/") === true && at > from);
   });
 }
 

@@ -432,6 +432,39 @@ history("a job that is too large for a slow member goes to another member withou
   wait,
 ]);
 
+history(
+  "a newest value is replaced behind jobs that are never delivered",
+  { max_inflight_shared: 1, newest_value_only: ["newest/#"] },
+  [
+    subscriber("a", pool, { expirySeconds: 0, slow: true }),
+    [subscribe("a", "#"), settle, ...repeat(2, publish("job/0")), settle],
+    [publish("job/0"), publish("newest/0", { qos: 0 }), publish("t/1"), publish("newest/0", { qos: 0 }), settle],
+    { do: "disconnect", client: "a" },
+  ],
+);
+
+handoff(
+  "a job from another shard may enter the backlog just after the last UNSUBACK",
+  { shared_subscription_mode: "sticky" },
+  [
+    subscriber("a", pool, slow),
+    [...repeat(2, publish("job/0")), settle],
+    { do: "unsubscribe", client: "a", filter: pool },
+    { do: "run", passes: 10 },
+    [publish("job/0"), settle],
+    subscriber("b", pool),
+  ],
+);
+
+handoff("a member that is taken over at once may keep a job from the backlog", {}, [
+  subscriber("b", pool, slow),
+  subscriber("a", pool),
+  [subscribe("a", "t/0"), settle, { do: "disconnect", client: "a" }, settle],
+  [publish("t/0"), publish("job/0"), publish("job/0"), settle],
+  [connect("a"), { do: "run", passes: 2 }, connect("a", slow)],
+  [{ do: "resume", client: "b" }, wait],
+]);
+
 function retainedByA(topic: string): Step {
   return { do: "publish", client: "a", topic, qos: 1, retain: true };
 }
