@@ -465,6 +465,24 @@ handoff("a member that is taken over at once may keep a job from the backlog", {
   [{ do: "resume", client: "b" }, wait],
 ]);
 
+for (const shard of [1, 2]) {
+  handoff(`on a full store, a will precedes its client's next message for a subscriber on shard ${shard}`, {}, [
+    [settle, connect("a", { expirySeconds: 0, will: { topic: "t/1", qos: 1, retain: true } })],
+    subscriber("c", "#", { shard: 0 }),
+    [{ do: "store", state: "full" }, wait, connect("c", { shard })],
+    connect("a", { expirySeconds: 0, shard: 0, will: { topic: "t/0", qos: 1 } }),
+    { do: "publish", client: "a", topic: "t/1", qos: 1 },
+    connect("a", { expirySeconds: 0 }),
+    { do: "publish", client: "a", topic: "t/0", qos: 1 },
+  ]);
+}
+
+history("a will keeps QoS 2 on a full store", {}, [
+  connect("a", { expirySeconds: 0, will: { topic: "t/0", qos: 2 } }),
+  [connect("b"), { do: "subscribe", client: "b", filter: "t/0", qos: 2 }, settle],
+  [{ do: "store", state: "full" }, wait, { do: "close", client: "a" }, settle],
+]);
+
 function retainedByA(topic: string): Step {
   return { do: "publish", client: "a", topic, qos: 1, retain: true };
 }

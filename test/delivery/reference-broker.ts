@@ -136,8 +136,8 @@ export class ReferenceBroker {
     if (matching.length === 0) return;
     const lasting = matching.filter(({ certain }) => certain.from < routing.from && certain.to >= routing.to);
     const levels = matching.map(({ qos }) => qos);
-    // A QoS 2 will is published at QoS 1 rather than wait for the store.
-    const qosLimit = message.isWill && this.trace.had(storeFaults, routing.from, routing.to) ? 1 : 2;
+    // A QoS 2 will is published at QoS 1 rather than wait for a failing store.
+    const qosLimit = message.isWill && this.trace.had(["failing"], routing.from, routing.to) ? 1 : 2;
     this.copies.push({
       message,
       routing,

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ManualClock } from "../../foundation/base/mod.ts";
 import { topicName } from "../../foundation/protocol/mod.ts";
+import { BreakableStore } from "../../../test/fixtures/store/breakable-store.ts";
 import { testFolder } from "../../../test/fixtures/store/journal-kind.ts";
 import { DurableCluster } from "../../../test/fixtures/shard/durable-cluster.ts";
 
@@ -146,6 +148,28 @@ for (const [who, properties] of [
     assert.deepEqual(watcher.words(), ["gone qos2 #1"]);
   });
 }
+
+test("a QoS 2 will does not wait for space in a full store, because its node can still commit", async () => {
+  using folder = testFolder();
+  const store = await BreakableStore.open(folder.path);
+  const storePace = new ManualClock();
+  await using cluster = await DurableCluster.start({ ...options, folder: folder.path, store, storePace });
+  const watcher = await cluster.persistent(1, "watcher");
+  watcher.subscribe("will", { qos: 2 });
+  const will = { topic: "will", payload: Buffer.from("gone"), qos: 2, retain: false, properties: {} } as const;
+  const device = cluster.stream(0);
+  device.connect("device", { will });
+  await cluster.settled();
+  store.reportedSize = Number.MAX_SAFE_INTEGER;
+  while (cluster.journals.some(({ state }) => state !== "full")) {
+    storePace.advance(1000);
+    await cluster.settled();
+  }
+  watcher.take();
+  device.peer.destroy();
+  await cluster.advance(1);
+  assert.deepEqual(watcher.words(), ["gone qos2 #1"]);
+});
 
 /** Replaces a shard, as the next owner of its slot does. */
 async function failOver(cluster: DurableCluster, shard: number): Promise<void> {
