@@ -128,6 +128,9 @@ export class LoopDisk implements Disposable {
 
   #whileUnmounted(change: () => void): void {
     execFileSync("umount", [this.path]);
+    // Another test's mount namespace may hold a copy of the mount, and so its cache. Deleting the folder detaches it.
+    fs.rmdirSync(this.path);
+    fs.mkdirSync(this.path);
     change();
     this.#mount();
   }
