@@ -88,7 +88,7 @@ export class RouteConfirmations {
     const { journal, unstored } = this.#mesh;
     if (round === 0) return this.#commitNow();
     // The old shard must still have the session's filters when an unstored message arrives, so that it refuses.
-    await unstored.settled();
+    await unstored.judged();
     await journal.settled();
     link.begin(Record.confirmed).number(round);
   }

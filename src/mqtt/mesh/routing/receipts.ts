@@ -74,6 +74,12 @@ export class Receipts {
     return this.#collect(this.#entriesAt(links, null));
   }
 
+  /** Like {@link ofShards}, but only a receipt or the end of a shard counts. */
+  async withoutTimeout(): Promise<void> {
+    const entries = this.#entriesAt(this.#mesh.links.values(), null);
+    await Promise.all(entries.map((entry) => this.#request(entry, EntryState.written)));
+  }
+
   /** Like {@link ofShards}, but asks after the commit, when a shard can deliver the entries even after an outage. */
   async afterCommit(): Promise<void> {
     const { links, journal } = this.#mesh;

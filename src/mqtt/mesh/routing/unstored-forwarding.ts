@@ -27,6 +27,8 @@ export class UnstoredForwarding implements UnstoredPeers {
   readonly #local: UnstoredDelivery;
   readonly #probes = new Map<TopicName, Probe>();
   #settled = Promise.resolve();
+  /** The number of requests without an outcome. */
+  #open = 0;
 
   constructor(mesh: Mesh) {
     this.#mesh = mesh;
@@ -73,18 +75,20 @@ export class UnstoredForwarding implements UnstoredPeers {
   request(link: Link, tracker: AckTracker, record: "probe" | "unstored"): BatchWriter {
     const { calls, loop } = this.#mesh;
     tracker.expect();
+    this.#open++;
     const reply = calls.request(link, (id) => link.begin(Record[record]).number(id), timeoutMilliseconds[record]);
     const settled = reply.then((outcome) => {
       loop.wake();
+      this.#open--;
       tracker.settle(outcome === null ? "failed" : "confirmed");
     });
     this.#settled = this.#settled.then(() => settled);
     return link.writer;
   }
 
-  /** Resolves when all requests so far have their outcomes. */
-  settled(): Promise<void> {
-    return this.#settled;
+  /** Resolves when the other shards have judged all requests so far. An outcome can take as long as a subscriber. */
+  async judged(): Promise<void> {
+    if (this.#open > 0) await Promise.race([this.#settled, this.#mesh.receipts.withoutTimeout()]);
   }
 
   /** Handles a {@link Record.probe}. */
