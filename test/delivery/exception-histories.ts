@@ -202,11 +202,6 @@ export const historyOf: Record<Exception, History> = {
     [...full, publish("t/0"), settle, { do: "store", state: "open" }, subscribe("p", "+/1"), settle],
     [{ do: "publish", client: "b", topic: "job/1", qos: 1 }, settle],
   ),
-  requestFollowsWaiting: history(
-    {},
-    [connect("a"), settle, failing, publish("t/1", { retain: true }), settle, subscribe("a", "t/0"), settle],
-    [{ do: "store", state: "open" }, subscribe("a", "t/1"), settle],
-  ),
   missesUnsubscribe: history(
     { shards: 3, settings: { shared_subscription_mode: "sticky" }, schedule: 8 },
     [...subscriber("a", pool, slow), ...repeat(2, publish("job/0")), settle],

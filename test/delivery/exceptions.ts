@@ -15,7 +15,6 @@ import {
   type Period,
   stops,
   storeFaults,
-  type SubscriptionChange,
   type Trace,
 } from "./trace.ts";
 import { assignmentOf, hadFullWindow, mayBeBusy, mayReplay } from "./waiting.ts";
@@ -54,7 +53,6 @@ export const guaranteeOf = {
   statusFollowsInheritedQueue: "a queue that has outlasted a restart or a move to another shard",
   responseFollowsUnstored: "A PUBACK that waits for subscribers instead of the store",
   replayFollowsUnstored: "behind a delayed SUBACK",
-  requestFollowsWaiting: "A SUBSCRIBE that waits for the store",
   missesUnsubscribe: "arrives just after the last member's UNSUBACK",
   heldAtTakeover: "A job that a member gets during a takeover",
   waitsAtSmallMember: "If it is too large for all members",
@@ -113,10 +111,12 @@ export function jobMayPass(passing: Passing): boolean {
   return ofJobOrder.some(([name, applies]) => excuses(passing.broker.trace, name, applies(passing)));
 }
 
-/** [MQTT-4.6.0-6] Nothing excuses a swap of two live QoS 0 messages of one connection and topic. */
+/** [MQTT-4.6.0-6] Nothing excuses a swap of two live messages of one connection, topic and QoS. */
 function areOfOneSeries({ early, late }: Passing): boolean {
   const isSameSource = early.message.connection === late.message.connection && early.topic === late.topic;
-  return isSameSource && early.message.qos === 0 && late.message.qos === 0 && !early.retain && !late.message.isWill;
+  const isSameQos = early.message.qos === late.message.qos && (early.message.qos === 0 || early.qos === late.qos);
+  const hasWill = late.message.isWill || (early.message.isWill && early.message.qos > 0);
+  return isSameSource && isSameQos && !early.retain && !hasWill;
 }
 
 /** Only QoS 0 passes waiting messages. A will passes nothing, and keeps its place on its topic. */
@@ -510,25 +510,6 @@ export function replayFollowsUnstored(trace: Trace, { connections }: Session, to
   );
   if (waiting === undefined || !excuses(trace, "replayFollowsUnstored", true)) return to;
   return trace.settledAfter(Math.min(waiting.acknowledgedAt, waiting.connection.leftAt));
-}
-
-/** Returns true if a request has followed an earlier request that waited for the store, and polled it once a second. */
-export function requestFollowsWaiting(
-  trace: Trace,
-  { connection, sentAt, acknowledgedAt }: SubscriptionChange,
-): boolean {
-  const follows = trace.changes.some(
-    (earlier) =>
-      earlier.connection === connection &&
-      earlier.sentAt < sentAt &&
-      earlier.acknowledgedAt > sentAt &&
-      trace.had(storeFaults, earlier.sentAt, sentAt),
-  );
-  // The store may have failed again before that poll.
-  const isInTime =
-    Math.min(acknowledgedAt, connection.leftAt) <= trace.settledAfter(sentAt + 1000) ||
-    trace.had(storeFaults, sentAt, sentAt + 1000);
-  return excuses(trace, "requestFollowsWaiting", follows && isInTime);
 }
 
 /** Returns true if the job's shard may not have heard of a member's UNSUBSCRIBE yet. */

@@ -1,11 +1,6 @@
 // The sessions and subscriptions of the reference broker. Clients cannot see the moment at which a request takes
 // effect, so each subscription has a period in which it certainly exists, within a period in which it possibly exists.
-import {
-  crashUndoesEnd,
-  crashUndoesLongerExpiry,
-  responseFollowsUnstored,
-  requestFollowsWaiting,
-} from "./exceptions.ts";
+import { crashUndoesEnd, crashUndoesLongerExpiry, responseFollowsUnstored } from "./exceptions.ts";
 import type { SubscribeStep } from "./history.ts";
 import {
   type Connection,
@@ -80,7 +75,6 @@ export function* checkSessions(trace: Trace): Generator<Violation> {
     const { connection, filter, sentAt, acknowledgedAt, isRefused } = change;
     const settledAt = trace.settledAfter(sentAt);
     if (connection.leftAt <= settledAt || trace.had(storeFaults, sentAt, settledAt)) continue;
-    if (!isRefused && requestFollowsWaiting(trace, change)) continue;
     if (isRefused || (acknowledgedAt > settledAt && !responseFollowsUnstored(trace, connection, sentAt, settledAt)))
       yield { rule: "no-suback", detail: `${connection.options.client} for ${filter}` };
   }

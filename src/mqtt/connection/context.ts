@@ -91,6 +91,9 @@ const connectionsPerClockCheck = 8;
 /** A socket counts as empty after this many turns without input. */
 const pollingTurns = 4;
 
+/** Keeps the number of a turn a small integer. */
+const turnNumberMask = 2 ** 30 - 1;
+
 /** State shared by all connections of a shard: the broker's components and the scratch frames for decoding. */
 export class ConnectionContext {
   readonly dependencies: ConnectionDependencies;
@@ -154,6 +157,8 @@ export class ConnectionContext {
   readonly loginFilters: WeakMap<object, Set<string>> = new WeakMap();
   /** The connections with a SUBSCRIBE that waits for the store. */
   readonly waitingSubscribes: WeakMap<Connection, WaitingSubscribes> = new WeakMap();
+  /** Continues each of these connections once the store admits data. */
+  readonly awaitingAdmission: Map<Connection, () => void> = new Map();
   /** The connections whose input has waited behind an asynchronous hook or rule. */
   readonly lookaheads: WeakMap<Connection, RuleLookahead> = new WeakMap();
   /** Connections with acknowledgements that wait for a commit. */
@@ -164,6 +169,7 @@ export class ConnectionContext {
   readonly #waitingForEnd: (() => void)[] = [];
   readonly hookBudget: HookBudget = new HookBudget();
   readonly #polling: { turns: number; readonly run: () => void }[] = [];
+  #turnNumber = 0;
   #unfinished: Connection[] = [];
   /** Closing connections. The value is true if the connection limiter no longer counts the connection. */
   readonly #closing = new Map<Connection, boolean>();
@@ -244,8 +250,19 @@ export class ConnectionContext {
     this.turn.again();
   }
 
+  /** The number of the current turn, for {@link hasPolledSince}. It wraps around, and is never negative. */
+  get turnNumber(): number {
+    return this.#turnNumber;
+  }
+
+  /** Returns true if the input that was in the sockets in that turn has been read. */
+  hasPolledSince(turnNumber: number): boolean {
+    return ((this.#turnNumber - turnNumber) & turnNumberMask) >= pollingTurns;
+  }
+
   /** Continues postponed work. Called at the end of each turn. */
   runUnfinished(): void {
+    this.#turnNumber = (this.#turnNumber + 1) & turnNumberMask;
     if (this.#polling.length > 0) {
       this.turn.again();
       const due = this.#polling.filter((each) => ++each.turns === pollingTurns).length;
@@ -304,6 +321,15 @@ export class ConnectionContext {
     if (this.#pausedForStore.size === 0) return;
     for (const { input } of this.#pausedForStore) input.release(Hold.store);
     this.#pausedForStore.clear();
+  }
+
+  /** Continues the SUBSCRIBE packets that the store now admits, and forgets closed connections. Call in each tick. */
+  resumeWaitingSubscribes(): void {
+    for (const [connection, resume] of this.awaitingAdmission) {
+      if (!connection.isOver && !this.dependencies.journal.acceptsData) continue;
+      this.awaitingAdmission.delete(connection);
+      resume();
+    }
   }
 
   /** Sends the acknowledgements that were waiting for a commit. */

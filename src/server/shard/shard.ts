@@ -419,6 +419,7 @@ export class Shard {
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
     if (!this.journal.canCommit || this.journal.isIdle) this.context.resumePausedForStore();
+    this.context.resumeWaitingSubscribes();
     this.#acceptCleanSessions();
     this.#disconnectCutOffClients();
     this.context.denials.flush();

@@ -59,6 +59,8 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
   connectBytes = 0;
   /** Bytes buffered before the client is accepted: its CONNECT and any unprocessed input. */
   #reservedBytes = 0;
+  /** The turn in which a pause has ended; -1 after the next read. */
+  #resumedIn = -1;
   /** Null unless packets have recently had to wait. */
   #pings: WaitingPings | null = null;
   /** The deferred close handler, if the channel closed or ended while input was waiting to be handled. */
@@ -113,6 +115,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
     if (this.#isWaiting() || (this.#held & (Hold.store | Hold.packet)) !== 0) return true;
     if (this.#isBuffering() && this.partial !== null) return true;
     const { messagesIn, bytesIn, context } = this.connection;
+    if (this.#resumedIn >= 0 && !context.hasPolledSince(this.#resumedIn)) return true;
     const isBurst = messagesIn >= burst.messages || bytesIn + this.waitingBytes >= burst.bytes;
     return isBurst && context.turn.now - this.lastReceived < quietMilliseconds;
   }
@@ -182,6 +185,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
     const { connection } = this;
     const { context } = connection;
     context.statistics.bytesReceived += end - start;
+    this.#resumedIn = -1;
     // [MQTT-3.1.2-22] refers to complete packets, which `onFrame` records.
     if (end - start >= progressBytes) this.lastReceived = context.turn.now;
     this.#state.leftover?.onInput(end - start);
@@ -253,6 +257,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
   release(reason: Hold): void {
     if ((this.#held & reason) === 0) return;
     const { connection } = this;
+    if (!this.readsAhead) this.#resumedIn = connection.context.turnNumber;
     this.#held &= ~reason;
     // The broker's own pause does not count towards the client's Keep Alive.
     if (reason === Hold.store || (reason !== Hold.output && !this.#isBuffering()))

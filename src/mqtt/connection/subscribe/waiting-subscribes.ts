@@ -15,7 +15,6 @@ export interface WaitingSubscribes {
 
 const waitingBytesMax = 128 * 1024;
 const handlerBytes = 512;
-const checkMilliseconds = 1000;
 
 /** Handles a SUBSCRIBE or UNSUBSCRIBE of `bytes` bytes after those that wait. */
 export function handleInOrder(connection: Connection, steps: PacketSteps, bytes: number): void {
@@ -38,10 +37,11 @@ export function retryWhenAdmitted(connection: Connection, retry: PacketSteps): v
 }
 
 function* handleWaiting(connection: Connection, handlers: PacketSteps[]): PacketSteps {
-  const { journal, loop } = connection.context.dependencies;
+  const { awaitingAdmission, dependencies } = connection.context;
+  const { journal, loop } = dependencies;
   for (let steps = handlers.shift(); steps !== undefined; steps = handlers.shift()) {
     while (!journal.acceptsData) {
-      yield new Promise<void>((resolve) => loop.after(checkMilliseconds, resolve)).then(() => loop.wake());
+      yield new Promise<void>((resolve) => awaitingAdmission.set(connection, resolve)).then(() => loop.wake());
     }
     yield* steps;
     // A hook may have disconnected the client.
