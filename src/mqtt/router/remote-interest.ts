@@ -81,6 +81,14 @@ export class RemoteInterest {
     this.#bump(filter);
   }
 
+  /** Returns true if another shard has announced a persistent subscriber to the filter. */
+  isPersistent(shard: number, filter: TopicFilter): boolean {
+    const node = this.#trie.obtain(filter);
+    const isPersistent = node.persistent.includes(shard);
+    this.#trie.release(node);
+    return isPersistent;
+  }
+
   /** Removes another shard's interest in the filter. */
   withdrawn(shard: number, filter: TopicFilter): void {
     if (!this.#wantsOf(shard).delete(filter)) return;
@@ -115,12 +123,7 @@ export class RemoteInterest {
    * shared groups count as offline.
    */
   pause(shard: number): void {
-    for (const filter of this.#wantsOf(shard)) {
-      const node = this.#trie.obtain(filter);
-      const isPersistent = node.persistent.includes(shard);
-      this.#trie.release(node);
-      if (!isPersistent) this.withdrawn(shard, filter);
-    }
+    for (const filter of this.#wantsOf(shard)) if (!this.isPersistent(shard, filter)) this.withdrawn(shard, filter);
     for (const group of this.#groups.values()) {
       group.pause(shard);
       this.#onGroupChanged(group);

@@ -24,10 +24,13 @@ interface BufferedMessage extends Arrival {
   nextOfTopic: BufferedMessage | null;
 }
 
+/** A retained QoS 0 message is sent `now`, or is `queued` if the message that follows it joins the queue. */
+export type Place = "now" | "queued";
+
 /** The connection whose replays the messages wait for. */
 interface ReplayOwner {
   readonly pendingRetained:
-    | readonly { sendAhead(session: Session, topic: TopicName, live: LiveMessages): void }[]
+    | readonly { sendAhead(session: Session, topic: TopicName, live: LiveMessages, place: Place): void }[]
     | null;
 }
 
@@ -228,10 +231,11 @@ export class LiveMessages {
   /** Delivers a live message after the retained message of its topic. */
   #deliver(session: Session, { publication, subscription, retain }: Arrival): void {
     const topic = publication.accessTopic;
+    const isQos0 = publication.qos === 0 || subscription.qos === 0;
+    const place = isQos0 || session.queued === 0 ? "now" : "queued";
     // A retained message that might overflow the queue keeps its place in the replay: late is better than lost.
     if (!publication.retain && !isHalfFull(session))
-      for (const replay of this.#owner.pendingRetained ?? []) replay.sendAhead(session, topic, this);
-    const isQos0 = publication.qos === 0 || subscription.qos === 0;
+      for (const replay of this.#owner.pendingRetained ?? []) replay.sendAhead(session, topic, this, place);
     // Outside the queue, QoS 0 would pass a retained message that waits for the client's window.
     const mayPass = isQos0 && this.hasQueued(session) && this.#queuedTo?.has(topic) === true;
     // A newest value joins the queue anyway, and must stay replaceable there.

@@ -1,7 +1,8 @@
 import type { Topic } from "../../router/mod.ts";
-import type { GroupProgress } from "../../session/mod.ts";
+import { type GroupProgress, Session } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
+import { storeSource } from "./durable-forwarding.ts";
 import { readGroupProgress } from "./group-progress-record.ts";
 import type { ReorderBuffer } from "./reorder-buffer.ts";
 import type { Mesh } from "../mesh.ts";
@@ -63,14 +64,21 @@ export class MeshReceiver {
 
   #mustWait(from: number, after: number): boolean {
     const { buffers, messages } = this.#mesh;
-    return (buffers.of(from) as ReorderBuffer).mustWait(after, messages.publication.publisherId);
+    const buffer = buffers.of(from) as ReorderBuffer;
+    return buffer.mustWait(after, messages.publication.publisherId) || this.#passesFailedCommit(buffer, after);
+  }
+
+  #passesFailedCommit(buffer: ReorderBuffer, after: number): boolean {
+    return buffer.lacks(after) && !this.#mesh.journal.canCommit;
   }
 
   /** @param changed the topic whose retained message the record has changed, if any */
   #deliverLater(from: number, after: number, target: Target, changed: Topic | null): void {
-    const { buffers, messages, source, router, retained } = this.#mesh;
-    const { position } = buffers.of(from) as ReorderBuffer;
+    const { buffers, messages, source, router, retained, sessions } = this.#mesh;
+    const buffer = buffers.of(from) as ReorderBuffer;
+    const { position } = buffer;
     const { publication } = messages;
+    const mayBeStored = publication.qos > 0 && publication.durable && !sessions.wills.mayBeWill(publication);
     const kept = target === "none" ? null : publication.keep();
     const change = changed === null ? null : retained.hold(publication);
     const run = (): void => {
@@ -80,10 +88,45 @@ export class MeshReceiver {
       if (kept.retain) topic.wasRetained = true;
       source.position = position;
       source.setEntry(from, after);
-      this.#deliver(from, kept, topic, target);
+      if (mayBeStored && target === "subscribers" && this.#passesFailedCommit(buffer, after))
+        this.#deliverStoredLater(from, after, kept, topic);
+      else this.#deliver(from, kept, topic, target);
       source.position = null;
     };
-    buffers.add(from, { after, publisherId: publication.publisherId, bytes: publication.keptBytes, run });
+    const { publisherId, keptBytes: bytes } = publication;
+    if (buffer.mustWait(after, publisherId)) buffers.add(from, { after, publisherId, bytes, run });
+    else run();
+  }
+
+  /**
+   * A failing store holds up only the stored sessions. The sender has not known these subscriptions yet, or it would
+   * have chosen the inbox. They get the message as if it were part of the entry that it follows.
+   */
+  #deliverStoredLater(from: number, after: number, publication: Publication, topic: Topic): void {
+    const { buffers, dispatcher, forwarding, router, source, unswitched, shard } = this.#mesh;
+    const stored = new Set<string>();
+    source.shard = from;
+    dispatcher.deliverTo(publication, topic, (subscriber) => {
+      if (unswitched.has(from) && unswitched.excludes(source, subscriber.clientId)) return false;
+      if (subscriber instanceof Session && subscriber.persistent) stored.add(subscriber.clientId);
+      return !stored.has(subscriber.clientId);
+    });
+    source.shard = shard;
+    if (stored.size === 0 || forwarding === null) return;
+    const run = (): void => {
+      const own = source.shard;
+      source.shard = storeSource(forwarding.shardIndexOf(from));
+      source.setEntry(from, after);
+      const current = router.topics.findName(publication.topic.name);
+      dispatcher.deliverTo(publication, current, ({ clientId }) => stored.has(clientId));
+      source.shard = own;
+    };
+    buffers.addStored(buffers.of(from) as ReorderBuffer, {
+      after,
+      publisherId: null,
+      bytes: publication.keptBytes,
+      run,
+    });
   }
 
   #deliver(from: number, publication: Publication, topic: Topic, target: Target): void {

@@ -60,6 +60,9 @@ export class ReorderBuffer {
   /** The last waiting message of each publisher. */
   readonly #lastOf = new LinkedTable<ListedRecord>(({ publisherId }) => publisherId ?? "");
 
+  /** The copies for stored sessions, which keep waiting after a failing store has released their messages. */
+  stored: ReorderBuffer | null = null;
+
   get isEmpty(): boolean {
     return this.#head === this.#lists.length;
   }
@@ -71,6 +74,11 @@ export class ReorderBuffer {
       assert(after >= earlier, "nothing overtakes an earlier message of the same publisher");
     }
     return after > this.#delivered;
+  }
+
+  /** Returns true if the entry has not arrived, even if no record waits for it any more. */
+  lacks(entry: number): boolean {
+    return entry > this.#arrived;
   }
 
   add(waiting: WaitingRecord): void {
@@ -115,7 +123,10 @@ export class ReorderBuffer {
   /** Releases the records that wait for the entries up to a number. The numbers of one inbox have gaps. */
   deliveredUpTo(sequence: number): void {
     this.#delivered = sequence;
-    if (sequence !== Infinity) this.#arrived = sequence;
+    if (sequence !== Infinity) {
+      this.#arrived = sequence;
+      this.stored?.deliveredUpTo(sequence);
+    }
     if (!this.isEmpty) this.#release();
   }
 

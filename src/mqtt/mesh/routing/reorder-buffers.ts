@@ -24,7 +24,7 @@ export class ReorderBuffers {
 
   /** True if no record waits. */
   get isIdle(): boolean {
-    for (const buffer of this.#buffers.values()) if (!buffer.isEmpty) return false;
+    for (const buffer of this.#buffers.values()) if (!buffer.isEmpty || buffer.stored !== null) return false;
     return true;
   }
 
@@ -46,6 +46,7 @@ export class ReorderBuffers {
 
   joined(shard: number): void {
     // An earlier shard with this number had sequence numbers of its own.
+    this.#buffers.get(shard)?.stored?.giveUp();
     this.#buffers.get(shard)?.giveUp();
     const buffer = new ReorderBuffer();
     if (!this.#isStarted) buffer.giveUp();
@@ -60,6 +61,20 @@ export class ReorderBuffers {
     if (isFull || !this.#mesh.journal.canCommit) this.#giveUp(shard, buffer);
   }
 
+  /** Adds the copies for stored sessions of a message that a failing store has released; see `ReorderBuffer.stored`. */
+  addStored(buffer: ReorderBuffer, record: WaitingRecord): void {
+    const stored = (buffer.stored ??= new ReorderBuffer());
+    stored.add(record);
+    if (stored.bytes > waitingBytesMax) this.#endStored(buffer);
+  }
+
+  #endStored(buffer: ReorderBuffer): void {
+    const { stored } = buffer;
+    buffer.stored = null;
+    this.#mesh.loop.wake();
+    stored?.giveUp();
+  }
+
   /** Resolves after the messages of all shards that are waiting now. */
   async delivered(): Promise<void> {
     const buffers = [...this.#buffers.values()];
@@ -71,11 +86,12 @@ export class ReorderBuffers {
     const { links, journal } = this.#mesh;
     for (const [shard, buffer] of this.#buffers) {
       const sender = links.has(shard) ? "running" : "ended";
-      if (!buffer.isEmpty) {
-        const isLate = ++buffer.idleTicks >= waitTicks[journal.arriving > 0 ? "running" : sender];
-        if (isLate || !journal.canCommit) this.#giveUp(shard, buffer);
-      }
-      if (buffer.isEmpty && sender === "ended") this.#buffers.delete(shard);
+      const ticksMax = waitTicks[journal.arriving > 0 ? "running" : sender];
+      const { stored } = buffer;
+      if (stored !== null && (stored.isEmpty || (journal.canCommit && ++stored.idleTicks >= ticksMax)))
+        this.#endStored(buffer);
+      if (!buffer.isEmpty && (++buffer.idleTicks >= ticksMax || !journal.canCommit)) this.#giveUp(shard, buffer);
+      if (buffer.isEmpty && buffer.stored === null && sender === "ended") this.#buffers.delete(shard);
     }
   }
 

@@ -1,0 +1,158 @@
+// Histories of past faults that need a certain order of events, and therefore run with many schedules.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { violationsOf } from "./check-history.ts";
+import type { Setup, Step } from "./history.ts";
+import { runHistory } from "./run-history.ts";
+import { connect, publish, repeat, settle, subscribe, subscriber, wait } from "./steps.ts";
+
+/** Runs 20 schedules, from the given schedule on. */
+async function checkSchedules(
+  { schedule: first = 1, ...setup }: Omit<Setup, "schedule"> & Partial<Setup>,
+  steps: readonly Step[],
+): Promise<void> {
+  for (let schedule = first; schedule < first + 20; schedule++) {
+    const trace = await runHistory({ setup: { ...setup, schedule }, steps: [...steps] });
+    assert.deepEqual(violationsOf(trace), [], `schedule ${schedule}: ${trace.log.join("; ")}`);
+  }
+}
+
+function run(passes: number): Step {
+  return { do: "run", passes };
+}
+
+const clean = { expirySeconds: 0, cleanStart: true };
+const failing: Step = { do: "store", state: "failing" };
+const open: Step = { do: "store", state: "open" };
+
+test("a will that passes an uncommitted message reaches a moving session once", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    connect("p", { shard: 0, expirySeconds: 0, will: { topic: "t/1", qos: 1 } }),
+    ...subscriber("a", "t/+", { shard: 1 }),
+    { do: "store", state: "failing" },
+    connect("a", { shard: 0 }),
+    publish("t/1", { qos: 2 }),
+    { do: "run", passes: 8 },
+    { do: "reset", client: "p" },
+  ]);
+});
+
+test("a Clean Start that a later connection supersedes is not accepted without its effect", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    ...subscriber("p", "t/0", { shard: 0 }),
+    connect("p", { shard: 1, expirySeconds: 0, cleanStart: true }),
+    { do: "crashShard" },
+    connect("p", { shard: 0 }),
+    publish("t/0"),
+  ]);
+});
+
+test("QoS 0 does not pass a message that waits for a replay while the window has room", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    connect("p"),
+    connect("a", { shard: 0 }),
+    { do: "subscribe", client: "a", filter: "#", qos: 2 },
+    { do: "publish", client: "a", topic: "t/1", qos: 2 },
+    { do: "run", passes: 3 },
+    { do: "publish", client: "a", topic: "t/0", qos: 0, retain: true },
+    { do: "subscribe", client: "a", filter: "t/0", qos: 2 },
+    publish("t/0"),
+    publish("t/1", { qos: 0 }),
+  ]);
+});
+
+test("a full store refuses nothing for a filter that a moved session has unsubscribed", async () => {
+  await checkSchedules({ shards: 3, durable: true, settings: {} }, [
+    connect("a", { shard: 0 }),
+    ...subscriber("c", "t/0", { shard: 2 }),
+    ...subscriber("p", "#"),
+    { do: "store", state: "full" },
+    { do: "hang", client: "c" },
+    wait,
+    publish("t/0"),
+    settle,
+    connect("p", { shard: 2 }),
+    { do: "unsubscribe", client: "p", filter: "#" },
+    settle,
+    { do: "publish", client: "a", topic: "t/1", qos: 1 },
+    settle,
+  ]);
+});
+
+test("a DISCONNECT behind a waiting SUBSCRIBE discards the will before a takeover", async () => {
+  await checkSchedules({ shards: 3, durable: true, settings: {}, schedule: 900_365 }, [
+    connect("a", { expirySeconds: 0, will: { topic: "newest/1", qos: 1 } }),
+    connect("b"),
+    subscribe("b", "newest/+"),
+    ...subscriber("a", "#", { shard: 0 }),
+    { do: "close", client: "a" },
+    connect("a", { ...clean, will: { topic: "newest/1", qos: 1, retain: true } }),
+    subscribe("a", "t/+"),
+    run(3),
+    { do: "disconnect", client: "a" },
+    run(2),
+    connect("a", clean),
+  ]);
+});
+
+test("a SUBSCRIBE that waits for the store continues when the store recovers", async () => {
+  await checkSchedules({ shards: 1, durable: true, settings: {} }, [
+    connect("p"),
+    connect("a"),
+    settle,
+    failing,
+    publish("t/1", { retain: true }),
+    run(20),
+    subscribe("a", "t/0"),
+    open,
+    settle,
+    subscribe("a", "+/1"),
+  ]);
+});
+
+test("a retained QoS 0 will does not pass the queue when a takeover interrupts its replay", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 3159 }, [
+    connect("a", { shard: 0 }),
+    connect("b"),
+    connect("p", { will: { topic: "t/1", qos: 0, retain: true } }),
+    { do: "subscribe", client: "a", filter: "t/+", qos: 2 },
+    { do: "publish", client: "b", topic: "t/1", qos: 0, retain: true, expirySeconds: 2 },
+    ...repeat(2, publish("t/1", { qos: 2 })),
+    ...subscriber("a", "t/+", { shard: 0, receiveMaximum: 1, slow: true }),
+    { do: "restart" },
+    connect("a", { shard: 0, receiveMaximum: 1 }),
+    subscribe("a", "t/+"),
+    connect("p", clean),
+    publish("t/1"),
+    connect("a"),
+  ]);
+});
+
+test("a new subscription of a stored session gets no message ahead of a failed commit", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 2006 }, [
+    connect("p", { cleanStart: true }),
+    connect("v3"),
+    { do: "subscribe", client: "v3", filter: "t/+", qos: 2 },
+    settle,
+    failing,
+    publish("t/1", { qos: 2 }),
+    publish("job/0", { qos: 2, retain: true }),
+    { do: "subscribe", client: "v3", filter: "#", qos: 2 },
+    run(8),
+  ]);
+});
+
+test("a failing store swaps no messages of one topic when its last stored subscriber leaves", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    connect("p", clean),
+    ...subscriber("a", "t/0"),
+    ...subscriber("b", "t/+", clean),
+    failing,
+    publish("t/0", { qos: 2 }),
+    run(20),
+    { do: "unsubscribe", client: "a", filter: "t/0" },
+    wait,
+    publish("t/0", { qos: 2 }),
+    wait,
+  ]);
+});
