@@ -58,6 +58,8 @@ for (const host of ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_
         "March 29, 2026 02:30:00",
         "Sun, 29 Mar 2026 02:30:00 GMT",
         "29 Mar 2026 04:30:00 +0200",
+        "Mar 29, 2026 2:30:00 AM",
+        "Mar 29, 2026 8:00 AM +530",
         "Sat Mar 28 21:30:00 EST 2026",
       ]) {
         assert.equal(evaluate(`string(timestamp('${text}'))`), "2026-03-29T02:30:00.000Z", text);
@@ -72,8 +74,59 @@ for (const host of ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_
 }
 
 describe("time functions", () => {
+  const syntaxes = [
+    "$day $name $year $time GMT",
+    "$day $name $year $time +0100",
+    "$day-$name-$year $time -03:30",
+    "$name $day, $year $time",
+    "$name $day $time EST $year",
+    "$name $day $year $time GMT+1",
+    "$year/$month/$day $time UTC",
+    "$year-$month-$dayT$timeZ",
+  ];
+
+  /** Returns the functions and texts that give a result. */
+  function accepted(date: string, time: string): string[] {
+    const [year = "", month = "", day = ""] = date.split("-");
+    const fields: Record<string, string> = { year, month, day, time, name: month === "02" ? "Feb" : "Apr" };
+    const fill = (syntax: string) => syntax.replaceAll(/\$([a-z]+)/g, (_, name: string) => fields[name] ?? "");
+    return [
+      ...syntaxes.map((syntax) => `timestamp('${fill(syntax)}')`),
+      `time('${date}T${time}Z')`,
+      `time('${fill("$year$month$dayT$timeZ").replaceAll(":", "")}')`,
+      `time('${fill("$day $name $year $time")}', {'format': '%d %b %Y %T', 'zone': 'UTC'})`,
+    ].filter((expression) => {
+      try {
+        return evaluate(expression) !== null;
+      } catch {
+        // The test compares the expressions that succeed.
+        return false;
+      }
+    });
+  }
+
+  it("accept the last second of a month in every syntax", () => {
+    for (const date of ["2028-02-29", "2030-04-30", "2002-02-02"])
+      assert.equal(accepted(date, "23:59:59").length, syntaxes.length + 3, date);
+  });
+
+  it("reject an impossible date or time in every syntax", () => {
+    const dates = ["2026-02-31", "2029-02-29", "2100-02-29", "2031-04-31", "2026-04-00", "2026-04-32"];
+    const times = ["25:00:00", "24:00:01", "12:60:00", "12:00:60", "12:00:61", "12:99:99"];
+    assert.deepEqual(
+      [
+        ...dates.flatMap((date) => accepted(date, "12:00:00")),
+        ...times.flatMap((time) => accepted("2026-04-01", time)),
+      ],
+      [],
+    );
+  });
+
   for (const [expression, error] of [
     ["timestamp('2026-02-30T00:00:00Z')", /ISO 8601/],
+    ["timestamp('1 Feb 2026 12:00:00 +2500')", /ISO 8601/],
+    ["timestamp('1 Feb 2026 12:00:00 +0160')", /ISO 8601/],
+    ["timestamp('Feb 1, 2026 13:00:00 PM')", /ISO 8601/],
     ["timestamp(253402300800)", /unix timestamp/],
     ["at.getHours('Europe/Nowhere')", /time zone/],
     ["timestamp(dyn(1.5))", /overload for 'timestamp\(double\)'/],

@@ -38,6 +38,13 @@ const isoPattern = /^(\d{4}-\d\d-(\d\d))[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|
 /** The zones that `Date.parse` recognizes in other formats, such as RFC 2822. */
 const zonePattern = /\d.*(?<![a-z])(?:Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d[\d.]*\s*(?:[AP]M\s*)?[+-]\d/i;
 
+const zoneNamePattern = /(?<![a-z])(?:Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])/gi;
+
+/** An offset follows the time of day or the name of a zone. The group lacks the sign. */
+const offsetPattern = /(?<=(?::\d[\d.]*|[AP]M|Z|UTC?|GMT|[ECMP][SD]T)\s*)[+-](\d[\d:]*)/i;
+
+const clockPattern = /(\d+):(\d+)(?::(\d+)(?:\.\d+)?)?\s*(?:[AP]M)?/i;
+
 /** `Date.parse` finds a date in almost any text with a number, so a year and a month are required. */
 const datePattern = /^(?=.*\d{4}).*(?:\b(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)|\d[-/.]\d+[-/.]\d)/i;
 
@@ -58,7 +65,25 @@ function parseTime(text: string): number {
       new RangeError('timestamp() cannot tell the day from the month; use time() with a format, such as "%d/%m/%Y"'),
     );
   const withoutComment = text.replace(/\(.*/s, "");
+  if (!hasPossibleFields(withoutComment)) return NaN;
   return Date.parse(zonePattern.test(withoutComment) ? withoutComment : `${withoutComment} UTC`);
+}
+
+/** `Date.parse` carries a day beyond its month, accepts any offset, and reads a minute beyond 59 as part of the date. */
+function hasPossibleFields(text: string): boolean {
+  const [, offset] = offsetPattern.exec(text) ?? [];
+  if (offset !== undefined && parseOffset(offset.replace(/^\d(?=$|:|\d\d$)/, "0$&")) === null) return false;
+  const local = text.replace(offsetPattern, " ");
+  const [, hours = 0, minutes = 0, seconds = 0] = clockPattern.exec(local) ?? [];
+  if (Number(hours) > 24 || Number(minutes) > 59 || Number(seconds) > 59) return false;
+  const dateText = local.replace(clockPattern, " ").replace(zoneNamePattern, " ");
+  const date = new Date(`${dateText} UTC`);
+  const fields = [date.getUTCDate(), date.getUTCMonth() + 1, date.getUTCFullYear()].map((field) => field % 100);
+  // Each number of the text must be a different field of the date.
+  return Array.from(dateText.matchAll(/\d+/g), ([digits]) => Number(digits) % 100).every((number) => {
+    const index = fields.indexOf(number);
+    return index >= 0 && fields.splice(index, 1).length > 0;
+  });
 }
 
 function timestampAt(nanoseconds: bigint | null, expected: string): Date {

@@ -101,8 +101,8 @@ function parseCalendarTime(text: string): ParsedTime | null {
   date.setUTCFullYear(Number(year), Number(month) - 1, Number(day));
   // Date turns February 30 into a day of March.
   if (date.getUTCMonth() !== Number(month) - 1) return null;
-  // Second 60 is a leap second, which epoch time counts as the next second.
-  if (Number(hour) > 23 || Number(minute) > 59 || Number(second) > 60) return null;
+  // Second 60 is a leap second, which epoch time counts as the next second. In any zone, it ends a quarter hour.
+  if (Number(hour) > 23 || Number(minute) > 59 || Number(second) > (Number(minute) % 15 === 14 ? 60 : 59)) return null;
   date.setUTCHours(Number(hour), Number(minute) - offsetMinutes(zone ?? ""), Number(second));
   return timeAt(date.getTime(), fraction, { hasZone: zone !== undefined });
 }
