@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { Producer } from "@platformatic/kafka";
+import { Admin, Producer } from "@platformatic/kafka";
 import { Kafka } from "../../kit/kafka.ts";
 import { RawClient, temporaryFolder } from "../../kit/mod.ts";
 import { TestAuthority } from "../../kit/test-certificates.ts";
@@ -72,4 +72,39 @@ scenario("a rejected Kafka record is a dead letter, whose retry has the time of 
   const { payload, properties } = await client.receive();
   assert.equal(String(payload), "2023-11-14T22:13:20.123Z");
   assert.doesNotMatch(JSON.stringify(properties), /akasa-retry/);
+});
+
+scenario("the Kafka records that are deleted while a flow is stopped count once, also in a new partition", async () => {
+  using authority = new TestAuthority();
+  await using kafka = await Kafka.start(authority);
+  await kafka.createTopic("up", 2);
+  const client = { clientId: "test", bootstrapBrokers: [kafka.broker], retries: 100, retryDelay: 100 };
+  const admin = new Admin(client);
+  await using _ = { [Symbol.asyncDispose]: () => admin.close() };
+  /** Appends ten records to a partition, and deletes its records before `offset`. */
+  const fill = async (partition: number, offset: bigint): Promise<void> => {
+    const producer = new Producer(client);
+    await producer.send({ messages: Array(10).fill({ topic: "up", partition, value: Buffer.from("1") }) });
+    await producer.close();
+    await admin.deleteRecords({ topics: [{ name: "up", partitions: [{ partition, offset }] }] });
+  };
+  const flows_dir = temporaryFolder("flow-sources");
+  mkdirSync(join(flows_dir, "connections"));
+  writeFileSync(join(flows_dir, "connections/k.yaml"), JSON.stringify({ kafka: { brokers: [kafka.broker] } }));
+  writeFileSync(join(flows_dir, "in.yaml"), JSON.stringify({ source: { connection: "k", topics: ["up"] }, to: {} }));
+  const run = async (expected: { readonly written: number; readonly dropped: number }): Promise<void> => {
+    await using local = await startRunningBroker({ flows_dir });
+    await eventually(async () => assert.partialDeepStrictEqual((await local.broker.call("flows", null))[0], expected));
+  };
+  await fill(1, 4n);
+  await run({ written: 6, dropped: 0 });
+  await admin.createPartitions({ topics: [{ name: "up", count: 4, assignments: null }] });
+  await eventually(async () => {
+    const { topics } = await admin.metadata({ topics: ["up"], forceUpdate: true });
+    assert.equal(topics.get("up")?.partitionsCount, 4);
+  });
+  for (const [partition, offset] of [10n, 13n, 10n, 1n].entries()) await fill(partition, offset);
+  await run({ written: 7 + 9, dropped: 10 + 3 + 10 + 1 });
+  await fill(2, 10n);
+  await run({ written: 10, dropped: 0 });
 });

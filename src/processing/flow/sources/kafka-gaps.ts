@@ -25,21 +25,28 @@ export class KafkaGaps {
   }
 
   /**
-   * Commits the start of each assigned partition that the group has never read. Otherwise a later consumer could not
-   * tell which of its records were deleted before the flow existed.
+   * Commits the start of each assigned partition that the group has not reached. Otherwise a later consumer could not
+   * tell which records were deleted before the flow existed. Returns the number of records that were deleted unread.
    */
-  async commitStarts(): Promise<void> {
-    const unread = (this.#consumer.assignments ?? []).flatMap(({ topic, partitions }) =>
-      partitions.filter((one) => (this.#next.get(topic)?.[one] ?? -1n) < 0n).map((partition) => ({ topic, partition })),
-    );
-    if (unread.length === 0) return;
-    const starts = await this.#startsOf(unread);
-    const offsets = unread.map(({ topic, partition }) => {
-      const offset = starts.get(topic)?.[partition] ?? 0n;
-      this.#setNext({ topic, partition, offset });
-      return { topic, partition, offset, leaderEpoch: -1 };
+  async commitStarts(): Promise<number> {
+    const assignments = this.#consumer.assignments ?? [];
+    if (assignments.length === 0) return 0;
+    const starts = await this.#startsOf(assignments);
+    const skipped = assignments.flatMap(({ topic, partitions }) => {
+      const next = this.#next.get(topic) ?? [];
+      // A partition that follows all committed partitions was added while the flow existed, and began at offset 0.
+      const lastRead = next.findLastIndex((offset) => offset >= 0n);
+      return partitions.flatMap((partition) => {
+        const [offset, committed] = [starts.get(topic)?.[partition] ?? 0n, next[partition] ?? -1n];
+        const from = committed >= 0n ? committed : lastRead >= 0 && partition > lastRead ? 0n : offset;
+        return committed < offset ? { topic, partition, offset, from } : [];
+      });
     });
+    if (skipped.length === 0) return 0;
+    for (const position of skipped) this.#setNext(position);
+    const offsets = skipped.map(({ topic, partition, offset }) => ({ topic, partition, offset, leaderEpoch: -1 }));
     await this.#consumer.commit({ offsets });
+    return skipped.reduce((sum, { offset, from }) => sum + Number(offset - from), 0);
   }
 
   note({ topic, partition, offset }: Position): void {

@@ -70,7 +70,7 @@ class KafkaReceiver implements Receiver {
       const stream = await consumer.consume({ topics, mode: "committed", fallbackMode: "earliest" });
       // A failure of the stream during the commit is reported when the stream is read.
       stream.on("error", () => {});
-      await gaps.commitStarts();
+      this.#countDeleted(await gaps.commitStarts());
       const check = async (): Promise<void> => {
         // The stream reports a lost connection.
         const latest = await partitionsOf(consumer, topics).catch(() => partitions);
@@ -142,7 +142,7 @@ class KafkaReceiver implements Receiver {
   }
 
   async #commit(messages: readonly Publication[], last: Iterable<Message>, gaps: KafkaGaps): Promise<void> {
-    const { clock, store, onLost } = this.#options;
+    const { clock, store } = this.#options;
     for (let left = messages; left.length > 0;) {
       for (const message of left) this.#batch.add(message, 0, clock.wallTime());
       left = left.slice(await store(this.#batch.take()));
@@ -150,8 +150,11 @@ class KafkaReceiver implements Receiver {
       if (left.length > 0) await pause(clock, retryMilliseconds);
     }
     for (const one of last) await one.commit();
-    const deleted = await gaps.takeDeleted();
-    if (deleted > 0) onLost?.(deleted, "Kafka's retention deleted records before the flow read them");
+    this.#countDeleted(await gaps.takeDeleted());
+  }
+
+  #countDeleted(records: number): void {
+    if (records > 0) this.#options.onLost?.(records, "Kafka's retention deleted records before the flow read them");
   }
 }
 
