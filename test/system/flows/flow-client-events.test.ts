@@ -251,11 +251,13 @@ describe("client events in a flow", () => {
     );
   });
 
-  it("are dropped and counted while the queue is full, and clients still connect", async () => {
+  it("are dropped and reported as a loss while the queue is full, and clients still connect", async () => {
     const files = new FlowFiles({ log: { from: connectionEvents, paused: true, queue: { messages: 3 } } });
     await using running = await starter(files)();
     await reconnect(5, (options) => MqttJs.connected(running, 5, options));
     await flowStatus(running, { queuedMessages: 3, dropped: 7 });
+    const { items } = await running.broker.call("losses", {});
+    assert.partialDeepStrictEqual(items, [{ problem: "messagesDropped", cause: "queue_full", count: 7 }]);
   });
 });
 
