@@ -1,6 +1,7 @@
 // Holds the messages that a bridge receives until this broker has stored them, and then acknowledges them in order.
 // The connection is read meanwhile, because it also carries the acknowledgements for the outgoing flows.
 import { hash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import type { IPublishPacket, MqttClient } from "mqtt";
 import { type Clock, nextTurn, type Timer, unpredictableRandom } from "../../../foundation/base/mod.ts";
 import { firstFlowNumber, type Publication } from "../../../storage/store/mod.ts";
@@ -43,6 +44,14 @@ interface Entry {
   readonly arrived: number;
 }
 
+/** The last message of a topic that several subscriptions match. */
+interface LastMessage {
+  readonly digest: string;
+  readonly qos: number;
+  /** The Subscription Identifiers of the copies that have arrived. */
+  readonly ids: number[];
+}
+
 /** Reading pauses above these limits. Normally the in-flight limit of the remote broker is reached first. */
 const heldMax = { messages: 10_000, bytes: 32 * 1024 * 1024 } as const;
 
@@ -82,8 +91,7 @@ export class Inbox {
   /** Resumes the connections whose reading is paused. */
   readonly #paused: (() => void)[] = [];
   #watchers: { readonly number: number; readonly resolve: () => void }[] = [];
-  /** By topic: the last message, and the Subscription Identifiers of the copies that have arrived. */
-  readonly #copies = new Map<string, { readonly digest: string; readonly qos: number; readonly ids: number[] }>();
+  readonly #copies = new LRUCache<string, LastMessage>({ max: copiesMax });
   /** One promise for each batch that is being stored, oldest first. It resolves after the acknowledgements. */
   readonly #storing: Promise<void>[] = [];
 
@@ -157,8 +165,6 @@ export class Inbox {
       last.ids.push(...ids);
       return true;
     }
-    this.#copies.delete(topic);
-    if (this.#copies.size >= copiesMax) this.#copies.delete(this.#copies.keys().next().value ?? "");
     this.#copies.set(topic, { digest, qos, ids });
     return false;
   }
@@ -218,7 +224,7 @@ export class Inbox {
       this.#options.clock.after(retryMilliseconds, () => this.#retry());
   }
 
-  /** While a QoS 1 message does not fit, the later ones cannot be stored either. */
+  /** While a QoS 1 message does not fit, the later QoS 1 messages cannot be stored either. */
   #retry(): void {
     if (this.#state === "closed") return;
     const first = this.#entries.find(({ response }) => response !== null);
