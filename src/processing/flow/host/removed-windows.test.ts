@@ -70,3 +70,49 @@ describe("an edit that removes a time window", () => {
     assert.deepEqual(await lettersOf(setup), ['{"key":"a","window":[2]}']);
   });
 });
+
+describe("an edit of a window with length", () => {
+  const window = { length: 3, stride: 3 };
+
+  for (const [edited, steps] of [
+    ["key", [{ window: { ...window, key: "[topic]" } }]],
+    ["value", [{ window: { ...window, value: "payload * 2" } }]],
+    ["steps", []],
+  ] as const) {
+    it(`that changes the ${edited} makes dead letters of the readings that no result has had`, async () => {
+      await using setup = new WindowedFlow([{ window }]);
+      await setup.send([1, 2, 3, 4, 5]);
+      await setup.send([6, 7, 8], "b");
+      await setup.send([9], "c");
+      for (let starts = 0; starts < 2; starts++) {
+        setup.edit(steps, "payload");
+        await setup.wait(2);
+      }
+      assert.deepEqual(await lettersOf(setup), ['{"key":"a","window":[4,5]}', '{"key":"c","window":[9]}']);
+    });
+  }
+
+  it("that is undone during a backlog neither loses readings nor continues a window with a gap", async () => {
+    await using setup = new WindowedFlow([{ window }]);
+    await setup.send([1, 2]);
+    setup.edit([{ window: { ...window, value: "payload * 1" } }]);
+    await setup.send([3]);
+    setup.edit([{ window }]);
+    await setup.send([4, 5, 6]);
+    await setup.wait(2);
+    const readings = (await lettersOf(setup)).flatMap((letter) => (JSON.parse(letter) as { window: [] }).window);
+    assert.deepEqual([setup.results, readings], [[[4, 5, 6]], [1, 2, 3]]);
+  });
+
+  it("gives the dead letter to the tenant of the window", async () => {
+    await using setup = new WindowedFlow([{ window }]);
+    await setup.broker.actions.publish({ tenant: "acme", topic: "t", payload: "1", qos: 1 });
+    await setup.wait(0);
+    setup.edit([], "payload");
+    await setup.wait(2);
+    assert.deepEqual(
+      (await setup.flow.deadLetters.list(2)).map(({ tenant }) => tenant),
+      ["acme"],
+    );
+  });
+});

@@ -440,6 +440,38 @@ describe("an edit of key", () => {
     });
   }
 
+  describe("that removes a variable of the old key", () => {
+    const stepsWith = (fields: Record<string, string>, key: string): StepDefinition[] => [
+      { time: { from: "payload", unit: "s" } },
+      { select: { reading: "payload", ...fields } },
+      { window: { seconds: 60, key, value: "reading" } },
+    ];
+    const before = stepsWith({ device: "topic" }, "device");
+
+    it("makes dead letters of the period's further readings, which complete it once the variable is back", async () => {
+      await using setup = new WindowedFlow(before);
+      await setup.send([1, 2]);
+      setup.edit(stepsWith({}, "[topic]"));
+      await setup.send([3, 61]);
+      await setup.wait(70);
+      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2 61", 1]);
+      await setup.edit(stepsWith({ device: "topic" }, "[topic]")).retryDeadLetters(1);
+      await setup.wait(70);
+      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2,3 61", 0]);
+    });
+
+    it("continues if the keys stay the same", async () => {
+      await using setup = new WindowedFlow(before);
+      await setup.send([1], "b");
+      await setup.send([61]);
+      setup.edit(stepsWith({ name: "topic" }, "name"));
+      await setup.send([62, 63]);
+      await setup.send([64, 65], "b");
+      await setup.wait(70);
+      assert.deepEqual(setup.upserted.map(String).toSorted(), ["1", "61,62,63", "64,65"]);
+    });
+  });
+
   it("together with seconds replaces no row", async () => {
     await using setup = new WindowedFlow(timed());
     await setup.send([1, 2, 70]);

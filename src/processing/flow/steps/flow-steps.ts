@@ -1,5 +1,5 @@
 // Runs the steps of a flow on its batches.
-import { assert, defaultValuesMax, nextTurn, withSummary } from "../../../foundation/base/mod.ts";
+import { assert, defaultValuesMax, nextTurn, silentLogger, withSummary } from "../../../foundation/base/mod.ts";
 import {
   bytesPerValue,
   type Expression,
@@ -53,7 +53,7 @@ const sliceBytesMax = defaultValuesMax * bytesPerValue;
 
 const mayBeOutdated = "window: a correction may have followed this result; its record exceeded max_bytes";
 
-const lacksStep = "window: the flow no longer has the step of this window";
+const lacksStep = "window: the flow no longer has the step of this window, or its key or value has changed";
 
 const absent = Symbol("absent");
 
@@ -109,7 +109,7 @@ export class FlowSteps {
     const compiler = new StepCompiler(options, origin);
     this.#limit = compiler.limit;
     this.#windows = compiler.windows;
-    this.#removed = new RemovedWindows(compiler.windows);
+    this.#removed = new RemovedWindows(compiler.windows, options?.dependencies.logger ?? silentLogger);
     this.#onStep = options?.onStep;
     this.#steps = steps.flatMap((step, index) => compiler.step(step, steps.slice(0, index)));
     this.#values = compiler.target(values);
@@ -276,7 +276,7 @@ export class FlowSteps {
 
   /** Call before the first batch. */
   restoreWindows(records: readonly string[]): void {
-    this.#windows.restore(records, (name) => this.#removed.addStep(name));
+    this.#removed.restore(records);
   }
 
   /**

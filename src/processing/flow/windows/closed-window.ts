@@ -35,6 +35,11 @@ export function headOf({ id, publication }: StepMessage): string {
   return JSON.stringify([String(id), topic.name, publisherId, userName, properties] satisfies Head);
 }
 
+/** The head for readings of which only the number of a message is known. */
+export function bareHeadOf(number: number, topic: string): string {
+  return JSON.stringify([String(number), topic, "", null, ""] satisfies Head);
+}
+
 /** The id has only digits, so the rest of the head need not be parsed. */
 export function idOfHead(head: string): string {
   return JSON.parse(head.slice(1, head.indexOf(","))) as string;

@@ -1,7 +1,9 @@
 // After an edit of `key`, a device has a new key, but the sink may still identify its rows as before. A new window for
-// a period that the old key has begun would replace that row, so such a period stays with the old key.
+// a period that the old key has begun would replace that row, so such a period stays with the old key. If the old
+// expression no longer compiles, the old key of a reading is unknown, and no new key may begin such a period.
+import { tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { Expression } from "../../rules/mod.ts";
-import type { Periods } from "./periods.ts";
+import { Periods } from "./periods.ts";
 import { digestOf } from "./recent-ids.ts";
 import { LastReadings } from "./window-content.ts";
 import type { StepWindows, Window, WindowTable } from "./window-table.ts";
@@ -20,6 +22,10 @@ export class KeyVersions {
   readonly #compile: (text: string) => Expression;
   /** By version. Null until the step is open. */
   #earlier: Map<number, Expression> | null = null;
+  /** The earlier versions that no longer compile. */
+  readonly #lost = new Set<number>();
+  /** By tenant: the periods that the keys of the lost versions have begun, as final ranges. */
+  readonly #lostPeriods = new Map<string | undefined, Periods>();
 
   constructor(table: WindowTable, text: string, compile: (text: string) => Expression) {
     this.current = versionOf(text);
@@ -43,13 +49,25 @@ export class KeyVersions {
           this.#earlier.set(version, this.#compile(entry.key));
         } catch {
           // The edit has also removed a variable of that expression.
+          this.#lost.add(version);
         }
     }
+    if (this.#lost.size > 0) for (const { windows } of steps) this.#noteLostPeriods(windows.values());
     if (!this.#step.windows.has(this.#text)) this.#table.put(this.#step, { key: this.#text, at: 0 }, []);
   }
 
   get isEdited(): boolean {
-    return (this.#earlier?.size ?? 0) > 0;
+    return (this.#earlier?.size ?? 0) + this.#lost.size > 0;
+  }
+
+  /**
+   * True if a new window of a key may replace the row of a key from a lost version.
+   * @param record of the key, if it has had windows
+   */
+  mayReplaceRow(record: Window<Periods> | undefined, key: string, period: readonly [number, number]): boolean {
+    // Both expressions give this key, as after the renaming of a variable.
+    if (record !== undefined && (this.#lost.has(record.number) || record.content.overlaps(period))) return false;
+    return this.#lostPeriods.get(tenantOf(key))?.overlaps(period) === true;
   }
 
   /** @param windowOf returns the key that an expression gives a reading, if that key has the reading's period */
@@ -63,6 +81,17 @@ export class KeyVersions {
       }
     }
     return undefined;
+  }
+
+  #noteLostPeriods(windows: Iterable<Window<Periods>>): void {
+    for (const { key, number, content } of windows) {
+      if (!this.#lost.has(number)) continue;
+      const periods = this.#lostPeriods.get(tenantOf(key)) ?? new Periods();
+      this.#lostPeriods.set(tenantOf(key), periods);
+      const kept = content.all.map(({ start, end }) => ["close", start, end - start] as const);
+      for (const change of [...content.finalChanges(), ...kept])
+        if (periods.finalUntil(change[1]) < change[1] + change[2]) periods.apply(change);
+    }
   }
 }
 

@@ -3,6 +3,7 @@
 import { parseId, type RetryPoint, type WindowResult } from "../retry-envelope.ts";
 import { originOf } from "../steps/derived-ids.ts";
 import { LastReadings } from "./window-content.ts";
+import { rejectedResultsName } from "./window-log.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
 /** The record with the highest message number in the first id of a window whose correction has been forgotten. */
@@ -26,7 +27,7 @@ export class LatestResults implements WindowKind<LastReadings> {
     this.#table = table;
     this.#position = position;
     this.#corrected = table.addRecords("results", { bytesMax }, this);
-    this.#rejected = table.addRecords("rejected", { bytesMax }, this);
+    this.#rejected = table.addRecords(rejectedResultsName, { bytesMax }, this);
   }
 
   create(): LastReadings {

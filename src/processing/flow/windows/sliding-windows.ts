@@ -1,5 +1,7 @@
-// Windows with the last readings of each key.
-import { batchMemory, hasDigest } from "./recent-ids.ts";
+// Windows with the last readings of each key. A window is never evicted, because its key would then miss results.
+// Instead, a key is admitted only while there is room for its full window.
+import { withSummary } from "../../../foundation/base/mod.ts";
+import { batchMemory, hasDigest, idCharacters } from "./recent-ids.ts";
 import { bytesOf, LastReadings } from "./window-content.ts";
 import type { StepWindows, Window, WindowKind, WindowLimits, WindowReading, WindowTable } from "./window-table.ts";
 
@@ -12,12 +14,12 @@ const retriesSuffix = " retries";
 /** The windows of a step with `length`. */
 export class SlidingWindows implements WindowKind<LastReadings> {
   readonly step: StepWindows<LastReadings>;
-  /** The ids by key and interval of arrival. They are apart, so that they never cause the eviction of a window. */
+  /** The ids by key and interval of arrival. They are apart, so that they never take the room of a window. */
   readonly batchIds: StepWindows<LastReadings>;
   readonly #table: WindowTable;
   readonly #length: number;
   readonly #stride: number;
-  readonly #entered = { readings: 0, bytes: 0 };
+  readonly #offered = { readings: 0, bytes: 0 };
 
   constructor(
     table: WindowTable,
@@ -38,8 +40,12 @@ export class SlidingWindows implements WindowKind<LastReadings> {
     return new LastReadings(this.#length);
   }
 
+  reservedBytes({ content }: Window<LastReadings>): number {
+    return this.#bytesWhenFull(content.bytes, content.snapshot().length);
+  }
+
   bytesFor(keys: number): number {
-    return (keys * this.#length * this.#entered.bytes) / this.#entered.readings;
+    return (keys * this.#length * this.#offered.bytes) / this.#offered.readings;
   }
 
   /** The readings in a moved queue are overtaken, so they continue the moved window as retries. */
@@ -61,28 +67,57 @@ export class SlidingWindows implements WindowKind<LastReadings> {
     return retried;
   }
 
-  /** Returns false for a copy of an earlier reading. @param digest see `ReadingIdentity` */
-  remember({ key, at }: WindowReading, digest: string): boolean {
-    const interval = Math.floor(at / batchMemory.milliseconds);
-    const [earlier, current] = [`${key} ${interval - 1}`, `${key} ${interval}`];
+  /** True for a copy of a reading that {@link remember} has had. @param digest see `ReadingIdentity` */
+  isCopy({ key, at }: WindowReading, digest: string): boolean {
     const { windows } = this.batchIds;
-    if (hasDigest(windows.get(current)?.ids ?? "", digest) || hasDigest(windows.get(earlier)?.ids ?? "", digest))
-      return false;
-    this.#table.put(this.batchIds, { key: current, at, digest }, []);
-    return true;
+    const times = [at, at - batchMemory.milliseconds];
+    return times.some((time) => hasDigest(windows.get(batchKeyOf(key, time))?.ids ?? "", digest));
   }
 
-  /** Adds a reading. Returns its window as a JSON list, or null if the window is not due. */
+  remember({ key, at }: WindowReading, digest: string): void {
+    this.#table.put(this.batchIds, { key: batchKeyOf(key, at), at, digest }, []);
+  }
+
+  /**
+   * Adds a reading. Returns its window as a JSON list, or null if the window is not due.
+   * @throws TypeError if the step has no room for the reading
+   */
   enter(reading: WindowReading): string | null {
-    this.#entered.readings++;
-    this.#entered.bytes += bytesOf(reading.value);
-    const window = this.#table.enter(this.step, reading, [reading.value]);
+    const { key, value, digest } = reading;
+    this.#offered.readings++;
+    this.#offered.bytes += bytesOf(value);
+    if (!this.#table.admits(this.step, reading, this.#bytesWith(this.step.windows.get(key)?.content, value)))
+      throw withSummary(new TypeError("the step has reached max_bytes; raise it, or lower max_idle_seconds"));
+    const window = this.#table.touch(this.step, reading);
+    this.#table.change(window, [value], digest);
+    window.count++;
     window.number = reading.number;
     const { content, count } = window;
     const values = content.snapshot();
     const isDue = values.length === this.#length && (count - this.#length) % this.#stride === 0;
+    window.unwritten = isDue ? 0 : window.unwritten + 1;
     return isDue ? `[${values.join(",")}]` : null;
   }
+
+  /** The {@link reservedBytes} of a window after a further reading. */
+  #bytesWith(content: LastReadings | undefined, value: string): number {
+    const [values, bytes] = [content?.snapshot() ?? [], (content?.bytes ?? 0) + bytesOf(value)];
+    if (values.length < this.#length) return this.#bytesWhenFull(bytes, values.length + 1);
+    return this.#bytesWhenFull(bytes - bytesOf(values[0] ?? ""), this.#length);
+  }
+
+  #bytesWhenFull(bytes: number, readings: number): number {
+    return Math.ceil((bytes * this.#length) / Math.max(1, readings)) + this.step.idsMax * idCharacters;
+  }
+}
+
+/** The key of a device, from the key of its window or of its window of retries. */
+export function withoutRetries(key: string): string {
+  return key.endsWith(retriesSuffix) ? key.slice(0, -retriesSuffix.length) : key;
+}
+
+function batchKeyOf(key: string, at: number): string {
+  return `${key} ${Math.floor(at / batchMemory.milliseconds)}`;
 }
 
 /** True if the window already has a reading that arrived later. */

@@ -135,10 +135,19 @@ export class TimeWindows implements WindowKind<Periods> {
     this.forgotten.add(window);
   }
 
+  /** Returns the windows of a key, or only its final periods if the step has released the key. */
+  recordOf(key: string): Window<Periods> | undefined {
+    return this.step.windows.get(key) ?? this.forgotten.step.windows.get(key);
+  }
+
+  periodAround(time: number): readonly [start: number, end: number] {
+    return this.#options.bounds.around(time);
+  }
+
   /** Returns the record of a key, if that key has had a window in the period of a time. */
   withPeriod(key: string, time: number): Window<Periods> | undefined {
-    const window = this.step.windows.get(key) ?? this.forgotten.step.windows.get(key);
-    return window?.content.overlaps(this.#options.bounds.around(time)) === true ? window : undefined;
+    const window = this.recordOf(key);
+    return window?.content.overlaps(this.periodAround(time)) === true ? window : undefined;
   }
 
   fold(window: Window<Periods>): void {

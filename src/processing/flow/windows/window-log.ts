@@ -1,12 +1,25 @@
 // The format of the log that stores the windows of a flow. A record is a JSON list of entries.
 import type { PeriodChange } from "./periods.ts";
+import { idCharacters } from "./recent-ids.ts";
 
 /** The name of a step with `seconds`. Each further such step of a flow appends a `+`. */
 export const timeStepName = "time";
 
-/** True for the name of any step with `seconds`. */
+/** Holds the readings of removed windows with `length` as open time windows, until they become dead letters. */
+export const unwrittenStepName = "unwritten";
+
+/** True for the name of any step that has time windows. */
 export function isTimeStep(name: string): boolean {
-  return name.replaceAll("+", "") === timeStepName;
+  return name.replaceAll("+", "") === timeStepName || name === unwrittenStepName;
+}
+
+/** The name of the records of rejected results. */
+export const rejectedResultsName = "rejected";
+
+/** True for the name of any step with `length`, which is the digest of its `key` and `value`. */
+export function isLengthStep(name: string): boolean {
+  const identity = name.replaceAll("+", "");
+  return identity.length === idCharacters && identity !== rejectedResultsName;
 }
 
 /** `add` is ignored unless the log still has the window's `set`. */
@@ -20,6 +33,7 @@ export type WindowEntry =
       changes: readonly unknown[],
       ids: readonly string[],
       number?: number,
+      unwritten?: number,
     ]
   | readonly [action: "delete", step: string, key: string]
   /** Only in a moved record: deletes a tenant's windows in all steps of that record's flow. */

@@ -30,8 +30,11 @@ const defaults = {
   latenessSecondsMax: 900,
 } as const;
 
-/** Limits of one window and of a key or id, in JSON, so that one device cannot evict the windows of all others. */
+/** Limits of one window and of a key or id, in JSON, so that one device cannot take the memory of all others. */
 const [windowCharactersMax, nameCharactersMax] = [1_000_000, 1000];
+
+const periodOfEarlierKey =
+  "its period began with an earlier key, which reads a variable that is gone; restore the variable, and retry";
 
 /** The flow around a step. */
 export interface WindowContext extends Pick<TimeWindowOptions, "followsDevice" | "position" | "startedAt"> {
@@ -54,7 +57,7 @@ export interface WindowOutcome extends WindowChanges {
   readonly duplicates: number;
   /** Readings whose `id` had no effect. */
   readonly uncompared: number;
-  /** The `max_bytes` that would have prevented the evictions; 0 if there were none. */
+  /** The `max_bytes` that would hold all keys; 0 if no step has lacked memory. */
   readonly bytesNeeded: number;
 }
 
@@ -220,7 +223,10 @@ export class WindowStep {
     if (windows instanceof TimeWindows) this.#keyVersions?.open([windows.step, windows.forgotten.step]);
   }
 
-  /** The key of a reading's window, and the `number` of that window. */
+  /**
+   * The key of a reading's window, and the `number` of that window.
+   * @throws TypeError if an edit has made that window unknown
+   */
   #placeOf(message: StepMessage, retry: RetryPoint | undefined): Pick<Window, "key" | "number"> {
     const [windows, versions] = [this.#windows, this.#keyVersions];
     const key = keyOf(this.#key, message);
@@ -233,7 +239,10 @@ export class WindowStep {
       windows.withPeriod(key, timeOf(message))?.number === own.number
     )
       return own;
-    return versions.findEarlier((earlier) => windows.withPeriod(keyOf(earlier, message), timeOf(message))) ?? own;
+    const begun = versions.findEarlier((earlier) => windows.withPeriod(keyOf(earlier, message), timeOf(message)));
+    if (begun !== undefined) return begun;
+    if (!versions.mayReplaceRow(windows.recordOf(key), key, windows.periodAround(timeOf(message)))) return own;
+    throw withSummary(new TypeError(periodOfEarlierKey));
   }
 
   /** Applies the deletions of tenants that precede this place in the batch. */
@@ -282,10 +291,14 @@ export class WindowStep {
     }
     // The first result of that time window has already entered.
     if (source.result?.id !== source.result?.firstId) throw this.#lateError(reading);
-    if (identity?.kind === "timed" && !this.#windows.remember(reading, identity.digest)) return this.#skipCopy();
+    if (identity?.kind === "timed" && this.#windows.isCopy(reading, identity.digest)) return this.#skipCopy();
     const placed = this.#windows.place(reading);
     const retries = placed === reading ? null : this.#table.find(this.#step, placed);
-    return retries !== null && isDuplicate(placed, id, retries) ? this.#skipCopy() : this.#windows.enter(placed);
+    if (retries !== null && isDuplicate(placed, id, retries)) return this.#skipCopy();
+    const json = this.#windows.enter(placed);
+    // Only now, because the retry of a reading that found no room is no copy.
+    if (identity?.kind === "timed") this.#windows.remember(reading, identity.digest);
+    return json;
   }
 
   /** The digest that a copy of a reading has, at any `for_each` position. */

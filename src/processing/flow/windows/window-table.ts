@@ -31,7 +31,9 @@ export interface WindowKind<Content extends WindowContent> {
   shed?(window: Window<Content>, spareBytesMax: number): void;
   /** Called for a key that a move brings, and that the flow has too. Default: the moved window is dropped. */
   merge?(moved: Window<Content>, own: Window<Content>): void;
-  /** Estimates the memory of the full contents of so many keys. Absent: evictions are not reported. */
+  /** The memory that is set aside for the content and the ids of a window. Absent: the memory that they take. */
+  reservedBytes?(window: Window<Content>): number;
+  /** Estimates the memory of the full contents of so many keys. Absent: a lack of memory is not reported. */
   bytesFor?(keys: number): number;
 }
 
@@ -56,6 +58,8 @@ export interface Window<Content extends WindowContent = WindowContent> {
   number: number;
   /** All readings that have ever entered, from which the stride counts. */
   count: number;
+  /** With `length`, the number of readings since the latest result. */
+  unwritten: number;
   bytes: number;
   exemptBytes: number;
   /** The record with the window's latest `set`; null until there is one. */
@@ -72,7 +76,7 @@ export interface StepWindows<Content extends WindowContent = WindowContent> exte
   exemptBytes: number;
   /** The windows that have `spareBytes`. */
   readonly withSpare: Set<Window<Content>>;
-  /** All keys since the first eviction; null before it. */
+  /** All keys since the step first lacked memory; null until then. */
   keys: KeyEstimate | null;
 }
 
@@ -107,6 +111,9 @@ const slackCharacters = 64 * 1024;
 /** The records of a step get this share of its `max_bytes` in addition. */
 const recordsShare = { divisor: 8, bytesMin: 1_000_000 } as const;
 
+/** A step that admits no further key lets its windows grow by this factor, because readings vary in size. */
+const growthFactor = 1.125;
+
 const warningMilliseconds = 60_000;
 
 /** The windows of all `window` steps of a flow. */
@@ -117,7 +124,7 @@ export class WindowTable {
   #logCharacters = 0;
   /** What each window has received since the last batch. */
   readonly #changed = new Map<Window, { readonly changes: unknown[]; ids: string }>();
-  /** The steps that have evicted windows since the last batch. */
+  /** The steps that have lacked memory since the last batch. */
   readonly #overfull = new Set<StepWindows>();
   #deleted: Entry[] = [];
   #latest = -Infinity;
@@ -199,10 +206,10 @@ export class WindowTable {
   /** Creates a window from another flow's window. Its key must be unused. */
   adopt<Content extends WindowContent>(
     step: StepWindows<Content>,
-    { key, at, count, number, ids }: Window<Content>,
+    { key, at, count, unwritten, number, ids }: Window<Content>,
     changes: Changes<Content>,
   ): void {
-    this.change(Object.assign(createWindow(step, key), { at, count, number }), changes, ids);
+    this.change(Object.assign(createWindow(step, key), { at, count, unwritten, number }), changes, ids);
   }
 
   /** Returns the window of a reading's key, unless there is none or it has been idle for too long. */
@@ -213,7 +220,23 @@ export class WindowTable {
     return null;
   }
 
-  /** Adds a reading, as changes of the content of its key. */
+  /**
+   * Returns false, and notes the lack of memory, if a reading does not fit unless a window is evicted.
+   * @param reservedBytes see `WindowKind.reservedBytes`, for the key's window with the reading
+   */
+  admits(step: StepWindows, { key, at }: WindowReading, reservedBytes: number): boolean {
+    this.#latest = at;
+    const known = step.windows.get(key);
+    const addedBytes = windowOverheadBytes + bytesOf(key) + reservedBytes - (known?.bytes ?? 0);
+    const bytesMax = known === undefined ? step.bytesMax : growthFactor * step.bytesMax;
+    if (step.bytes + addedBytes > bytesMax) this.#releaseIdle(step);
+    if (addedBytes <= 0 || step.bytes + addedBytes <= bytesMax) return true;
+    this.#noteShortage(step);
+    step.keys?.add(key);
+    return false;
+  }
+
+  /** Adds a reading, as changes of the content of its key, and makes room for it. */
   enter<Content extends WindowContent>(
     step: StepWindows<Content>,
     reading: WindowReading,
@@ -271,7 +294,7 @@ export class WindowTable {
     for (const window of step.windows.values()) if (tenantOf(window.key) === tenant) this.delete(window);
   }
 
-  /** Returns the `max_bytes` that would hold all keys, or 0 if no window has been evicted since the last call. */
+  /** Returns the `max_bytes` that would hold all keys, or 0 if no step has lacked memory since the last call. */
   takeBytesNeeded(): number {
     let neededBytes = 0;
     for (const { keys, kind, windows, idsMax, bytesMax } of this.#overfull) {
@@ -285,7 +308,7 @@ export class WindowTable {
     this.#overfull.clear();
     if (neededBytes > 0 && Math.abs(this.#latest - this.#warnedAt) >= warningMilliseconds) {
       this.#warnedAt = this.#latest;
-      this.#logger.warn("flow windows exceed max_bytes; evicting the least recently used windows", { neededBytes });
+      this.#logger.warn("flow windows exceed max_bytes; results are missing until it is raised", { neededBytes });
     }
     return neededBytes;
   }
@@ -294,10 +317,7 @@ export class WindowTable {
   takeChanges(): WindowChanges {
     let charactersMax = slackCharacters;
     for (const step of this.#steps.values()) {
-      for (const window of step.windows.values()) {
-        if (this.#latest - window.at <= step.idleMillisecondsMax) break;
-        this.#release(window, "idle");
-      }
+      this.#releaseIdle(step);
       // Closed windows rarely change, so a log of their size would rewrite them after every few readings.
       const roomBytes = step.withSpare.size === 0 ? 0 : Math.min(step.bytes, Math.max(0, step.bytesMax - step.bytes));
       charactersMax += step.bytes + step.exemptBytes + roomBytes;
@@ -320,11 +340,12 @@ export class WindowTable {
     };
     for (const entry of this.#deleted.splice(0)) write(entry);
     for (const [window, added] of this.#changed) {
-      const { step, key, at, count, content, ids, number, origin } = window;
+      const { step, key, at, count, content, ids, number, unwritten, origin } = window;
+      const head = [step.name, key, at, count] as const;
       // After many readings, a short window is smaller than its changes.
       if (origin === null || added.changes.length * bytesOf("") > content.bytes)
-        setOrigin(window, write(["set", step.name, key, at, count, content.snapshot(), storedIds(ids), number]));
-      else write(["add", step.name, key, at, count, added.changes, storedIds(added.ids), number]);
+        setOrigin(window, write(["set", ...head, content.snapshot(), storedIds(ids), number, unwritten]));
+      else write(["add", ...head, added.changes, storedIds(added.ids), number, unwritten]);
     }
     this.#changed.clear();
     return { appended: appended.map((entries) => `[${entries.join(",")}]`), dropped };
@@ -371,12 +392,23 @@ export class WindowTable {
     this.#logger.warn("flow windows reach max_bytes; closed windows take corrections for less than their horizon");
   }
 
-  #evict(step: StepWindows, newest: Window): void {
-    if (step.kind.bytesFor !== undefined) this.#overfull.add(step);
-    if (step.kind.bytesFor !== undefined && step.keys === null) {
-      step.keys = new KeyEstimate();
-      for (const key of step.windows.keys()) step.keys.add(key);
+  #noteShortage(step: StepWindows): void {
+    if (step.kind.bytesFor === undefined) return;
+    this.#overfull.add(step);
+    if (step.keys !== null) return;
+    step.keys = new KeyEstimate();
+    for (const key of step.windows.keys()) step.keys.add(key);
+  }
+
+  #releaseIdle(step: StepWindows): void {
+    for (const window of step.windows.values()) {
+      if (this.#latest - window.at <= step.idleMillisecondsMax) break;
+      this.#release(window, "idle");
     }
+  }
+
+  #evict(step: StepWindows, newest: Window): void {
+    this.#noteShortage(step);
     for (const window of step.windows.values()) {
       if (step.bytes <= 0.99 * step.bytesMax || window === newest) break;
       if (step.kind.mustStay?.(window) !== true) this.#release(window, "evicted");
@@ -393,12 +425,12 @@ function replay(step: StepWindows, entry: Entry, record: LogRecord | null): void
   const known = step.windows.get(entry[2]);
   if (entry[0] !== "add" && known !== undefined) removeWindow(known);
   if (entry[0] === "delete" || entry[0] === "deleteTenant") return;
-  const [action, , key, at, count, changes, ids, number = Number.MAX_SAFE_INTEGER] = entry;
+  const [action, , key, at, count, changes, ids, number = Number.MAX_SAFE_INTEGER, unwritten = count] = entry;
   const window = action === "set" ? createWindow(step, key) : known;
   if (window === undefined) return;
   if (action === "set" && record !== null) setOrigin(window, record);
   update(window, changes, digestsIn(ids));
-  Object.assign(window, { at, count, number });
+  Object.assign(window, { at, count, number, unwritten });
 }
 
 function emptyStep<Content extends WindowContent>(
@@ -416,6 +448,7 @@ function createWindow<Content extends WindowContent>(step: StepWindows<Content>,
     at: 0,
     number: 0,
     count: 0,
+    unwritten: 0,
     bytes: 0,
     exemptBytes: 0,
     origin: null,
@@ -443,7 +476,8 @@ function update(window: Window, changes: readonly unknown[], digests: string): v
   const { step, content, key } = window;
   for (const change of changes) content.apply(change as never);
   if (digests !== "" && step.idsMax > 0) window.ids = (window.ids + digests).slice(-step.idsMax * idCharacters);
-  const bytes = windowOverheadBytes + bytesOf(key) + window.ids.length + content.bytes;
+  const ownBytes = step.kind.reservedBytes?.(window) ?? window.ids.length + content.bytes;
+  const bytes = windowOverheadBytes + bytesOf(key) + ownBytes;
   step.bytes += bytes - window.bytes;
   window.bytes = bytes;
   step.exemptBytes += content.exemptBytes - window.exemptBytes;
