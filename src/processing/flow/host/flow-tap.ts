@@ -1,6 +1,6 @@
 import type { LocalClient } from "../../../mqtt/session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { BatchResult } from "../worker/flow-writer.ts";
+import type { BatchResult } from "../worker/batch-tally.ts";
 import { contentOf } from "../retry-envelope.ts";
 
 /** Receives the outcome of each flow message while a trace is running. */

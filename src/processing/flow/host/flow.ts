@@ -1,4 +1,4 @@
-import { type Clock, type Logger, nextTurn, type Timer } from "../../../foundation/base/mod.ts";
+import { type Clock, type Logger, nextTurn } from "../../../foundation/base/mod.ts";
 import {
   filterCovers,
   flowSubscriptionsOf,
@@ -10,14 +10,14 @@ import type { BirthRecord } from "../../rules/mod.ts";
 import { DropReason, type LocalClient, type LocalClientOptions } from "../../../mqtt/session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { Streams } from "../../../mqtt/streams/mod.ts";
-import { BatchWriter } from "../batch.ts";
 import { isBridge } from "../bridge/mqtt-settings.ts";
-import { type CrashSuspects, poisonReason, type Treatment } from "./crash-suspects.ts";
+import { type CrashSuspects, poisonReason } from "./crash-suspects.ts";
 import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
-import type { FlowDefinition, StepDefinition } from "../definition/flow-definition.ts";
+import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
-import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
+import type { BatchResult } from "../worker/batch-tally.ts";
+import type { WriterUpdate } from "../worker/flow-writer.ts";
 import type { HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
 import { type FlowFailure, HeldTopics, type QueuedMessage } from "./held-topics.ts";
 import { RecentMessages } from "./recent-messages.ts";
@@ -34,10 +34,10 @@ import { addUnparsable, noUnparsable } from "../steps/unparsable.ts";
 import { MessageSkips, type SkipResult } from "./message-skips.ts";
 import { hasFailedTooOften, isOutOfRoom } from "./pause-policy.ts";
 import { passFlow } from "../sinks/hops.ts";
-import { overlapOf } from "../sinks/mod.ts";
-import type { WaitingFlow } from "./deadlock.ts";
+import { mayOverfill, type WaitingFlow } from "./deadlock.ts";
 import { WindowTimer } from "./window-timer.ts";
 import { withArrival } from "./with-arrival.ts";
+import { FlowBatches } from "./flow-batches.ts";
 import { type FlowStatus, isAlmostFull } from "./flow-status.ts";
 import { type FlowTap, problemsOf, traceBatch } from "./flow-tap.ts";
 import type { FlowSource, SentReport } from "./flow-source.ts";
@@ -76,25 +76,6 @@ export interface FlowDependencies extends WindowDependencies, SilenceDependencie
   readonly logger: Logger;
 }
 
-/** A complete batch. Unless it is `normal`, it has one message. */
-interface ReadyBatch {
-  readonly bytes: Buffer<ArrayBuffer>;
-  readonly treatment: Treatment;
-}
-
-/** Additional batches read ahead from the session. This bounds memory use while the sink is unavailable. */
-const readAheadMax = 2;
-
-/** About one batch. A queue this far over its limits accepts more only from a flow whose own queue is as far over. */
-const excessMessages = 1000;
-const excessBytes = 4_000_000;
-
-/** The wait of a flow that otherwise has none, while its batches have several messages. It bounds their rate. */
-const busyMilliseconds = 3;
-
-/** Batches that may be in flight to a broker. The window of the session still bounds their memory. */
-const pipelinedMax = 64;
-
 /** How long a closing flow waits for in-flight writes. */
 const finishMilliseconds = 2000;
 
@@ -119,25 +100,8 @@ export class Flow implements WaitingFlow {
   /** Null if `from` cannot name a stream. */
   readonly #sources: StreamSources | null;
   #isLoadingBirths = false;
-  readonly #batch = new BatchWriter();
   readonly #recent: RecentMessages;
-  readonly #ready: ReadyBatch[] = [];
-  /** The treatment of the batch that was sent last. */
-  #treatment: Treatment = "normal";
-  /** Number of batches in the flow thread. */
-  #sent = 0;
-  /** Batches that the flow thread may write at a time. It has one more, which it prepares meanwhile. */
-  readonly #writesMax: number;
-  /** True if a batch may follow earlier batches that the sink has not confirmed yet; see `PipelinedWrites`. */
-  readonly #pipelines: boolean;
-  /** When the last batch that was not full was sent, in monotonic milliseconds. */
-  #sentAt = -Infinity;
-  /** False if a batch is sent as soon as the sink is idle. */
-  readonly #waits: boolean;
-  /** True if the last batch that was not full had several messages. */
-  #isBusy = false;
-  #timer: Timer | null = null;
-  #isDue = false;
+  readonly #batches: FlowBatches;
   /** Paused by an operator, or because of dead letters. */
   #isPaused: boolean;
   #isPausedByOperator = false;
@@ -174,11 +138,8 @@ export class Flow implements WaitingFlow {
     this.#recent = new RecentMessages(dependencies.wallTimeOf);
     const { name, queue, batch, dead_letters: deadLetters } = definition;
     const { openClient, clock, logger } = dependencies;
-    this.#writesMax = overlapOf(definition.connection.system, definition.target)?.batchesMax ?? 1;
-    const isToBroker = ["broker", "mqtt"].includes(definition.connection.system);
-    this.#waits = batch.isWaitStated === true || !isToBroker;
-    this.#pipelines = isToBroker && definition.steps.every(runsAhead);
-    const windowBatches = this.#writesMax + 1 + readAheadMax;
+    this.#batches = new FlowBatches(definition, clock, () => this.#advance());
+    const windowBatches = this.#batches.heldMax;
     this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages ?? Infinity, openClient });
     this.#client = openClient({
       clientId: `$flow/${name}`,
@@ -290,8 +251,8 @@ export class Flow implements WaitingFlow {
   /** Handles the result of the oldest batch in the flow thread. */
   done(result: BatchResult): void {
     // Ignore late results after the flow has closed.
-    if (this.#sent === 0) return;
-    this.#sent--;
+    if (this.#batches.inFlight === 0) return;
+    this.#batches.finishOldest();
     this.#reportToSuspects();
     const { written, filtered, unparsable = 0, expired, dead, deferred = [], deadSummary = "" } = result;
     this.#written += written;
@@ -320,7 +281,7 @@ export class Flow implements WaitingFlow {
     this.#advance();
     this.#sources?.wake();
     this.source?.wake();
-    if (this.#sent === 0) this.#onIdle();
+    if (this.#batches.inFlight === 0) this.#onIdle();
   }
 
   /** @param finished the number of the batch's messages that are not held */
@@ -446,20 +407,9 @@ export class Flow implements WaitingFlow {
     return this.#isPaused ? [] : this.#refusedBy.filter((flow) => flow.#isFull);
   }
 
-  /**
-   * True if this flow may publish beyond the limits of the queues that refuse it. In a cycle of waiting flows, the flow
-   * with the fullest queue always may, which breaks the deadlock without flooding the slowest flow.
-   */
+  /** True if this flow may publish beyond the limits of the queues that refuse it. */
   get mayOverfill(): boolean {
-    const own = this.#excess;
-    return this.#refusedBy.every((flow) => flow.#excess < 1 || flow.#excess <= own);
-  }
-
-  /** How far the queue is over its limits, in units of the allowed excess. */
-  get #excess(): number {
-    const { load, queuedBytes, queueLimits } = this.#client.session;
-    const { queuedMessagesMax, queuedBytesMax } = queueLimits;
-    return Math.max((load - queuedMessagesMax) / excessMessages, (queuedBytes - queuedBytesMax) / excessBytes);
+    return this.#refusedBy.every((flow) => mayOverfill(this.#client.session, flow.#client.session));
   }
 
   get #isFull(): boolean {
@@ -532,7 +482,7 @@ export class Flow implements WaitingFlow {
 
   /** Closes the flow after its in-flight writes, which would otherwise be repeated. Then calls `then`. */
   finish(then: () => void, milliseconds: number = finishMilliseconds): void {
-    const isWriting = this.#sent > 0 && this.#update.state === "running";
+    const isWriting = this.#batches.inFlight > 0 && this.#update.state === "running";
     this.#isPaused = true;
     this.source?.pause();
     const timer = this.#dependencies.clock.after(milliseconds, () => this.#onIdle());
@@ -547,9 +497,8 @@ export class Flow implements WaitingFlow {
 
   /** Closes the flow immediately. Unwritten messages are redelivered later. */
   close(): void {
-    this.#sent = 0;
     this.#isPaused = true;
-    this.#timer?.cancel();
+    this.#batches.close();
     this.skips.close();
     this.silence?.close();
     this.held.close();
@@ -577,29 +526,7 @@ export class Flow implements WaitingFlow {
     this.#sources?.noteTopic(publication.topic.name);
     const arrived = wallTimeOf(publication.receivedAt);
     const treatment = suspects?.treatmentOf(this.definition.name, publication, arrived) ?? "normal";
-    if (treatment !== "normal" && this.#batch.messages > 0) {
-      this.#ready.push({ bytes: this.#batch.take(), treatment: "normal" });
-    }
-    this.#batch.add(this.#expiringByWallClock(publication, arrived), number, arrived);
-    const { messages, bytes, milliseconds } = this.definition.batch;
-    if (treatment !== "normal" || this.#batch.messages >= messages || this.#batch.bytes >= bytes) {
-      this.#ready.push({ bytes: this.#batch.take(), treatment });
-      this.#advance();
-    } else if (!this.#waits && !this.#isBusy) {
-      // The other messages of this turn join the batch, and so do those that arrive while the sink is busy.
-      this.#isDue = true;
-      if (this.#batch.messages === 1) void Promise.resolve().then(this.#advanceLater);
-    } else {
-      this.#sendAfter(this.#waits ? milliseconds : busyMilliseconds);
-    }
-  }
-
-  #sendAfter(milliseconds: number): void {
-    this.#timer ??= this.#dependencies.clock.after(milliseconds, () => {
-      this.#timer = null;
-      this.#isDue = true;
-      this.#advance();
-    });
+    this.#batches.add(this.#expiringByWallClock(publication, arrived), number, arrived, treatment);
   }
 
   /** The flow thread counts expiry by the wall clock, which also shows the downtime that the store has not counted. */
@@ -610,38 +537,20 @@ export class Flow implements WaitingFlow {
     return publication.receivedAt - receivedAt < 1000 ? publication : withArrival(publication, receivedAt);
   }
 
-  readonly #advanceLater = (): void => this.#advance();
-
   /** Sends batches that are full or due to the flow thread, while it has capacity. */
   #advance(): void {
     if (this.#isLoadingBirths || this.#windows?.isLoading === true) return;
     this.silence?.noteSuspension();
-    const writesMax = this.#pipelines && this.#update.state === "running" ? pipelinedMax : this.#writesMax;
-    while (!this.#isPaused && !this.held.isFull && this.#sent <= writesMax) {
-      // A suspect is alone in the flow thread, so that a crash cannot be the fault of its neighbors.
-      if (this.#sent > 0 && (this.#treatment !== "normal" || (this.#ready[0]?.treatment ?? "normal") !== "normal"))
-        return;
+    const sink = this.#update.state === "running" ? "running" : "failing";
+    while (!this.#isPaused && !this.held.isFull && this.#batches.hasCapacity(sink)) {
       const time = this.#windowTimer?.take() ?? null;
       if (time !== null) {
-        this.#sent++;
-        this.#treatment = "normal";
+        this.#batches.addCall();
         void this.#whenCommitted(() => this.#dependencies.closeWindows?.(time));
         continue;
       }
-      let next = this.#ready.shift();
-      if (next === undefined && this.#isDue && this.#sent < writesMax && this.#batch.messages > 0) {
-        const now = this.#dependencies.clock.now();
-        // While the sink is busy, batches keep a distance, because each costs as much as many messages.
-        const wait = this.#sent < this.#writesMax ? 0 : this.#sentAt + busyMilliseconds - now;
-        if (wait > 0) return this.#sendAfter(Math.ceil(wait));
-        this.#sentAt = now;
-        this.#isBusy = this.#batch.messages > 1;
-        next = { bytes: this.#batch.take(), treatment: "normal" };
-        this.#isDue = false;
-      }
-      if (next === undefined) return;
-      this.#sent++;
-      this.#treatment = next.treatment;
+      const next = this.#batches.take(sink);
+      if (next === null) return;
       const { bytes } = next;
       if (next.treatment === "poison") void this.#rejectPoison();
       else if (this.#sources === null && this.#windowTimer === null) this.#dependencies.send(bytes);
@@ -660,14 +569,14 @@ export class Flow implements WaitingFlow {
   #reportToSuspects(): void {
     const { suspects, wallTimeOf } = this.#dependencies;
     const oldest = this.#client.message(0);
-    if (this.#treatment === "poison") suspects?.onDeadLetter(this.definition.name);
+    if (this.#batches.treatment === "poison") suspects?.onDeadLetter(this.definition.name);
     else if (oldest !== null) suspects?.onCompleted(this.definition.name, wallTimeOf(oldest.receivedAt));
   }
 
   async #whenCommitted(send: () => void): Promise<void> {
     await Promise.all([this.#sources?.committed(), this.#windowTimer?.committed]);
     // The flow may have closed in the meantime.
-    if (this.#sent > 0) send();
+    if (this.#batches.inFlight > 0) send();
   }
 
   #moveToDeadLetters(
@@ -691,9 +600,4 @@ export class Flow implements WaitingFlow {
     const { logger } = this.#dependencies;
     logger.error("flow paused: too many consecutive dead letters", { flow, reason });
   }
-}
-
-/** True for a step without state, which may run on a batch before the previous batch is written. */
-function runsAhead({ where, select, time, for_each: list }: StepDefinition): boolean {
-  return (where ?? select ?? time ?? list) !== undefined;
 }

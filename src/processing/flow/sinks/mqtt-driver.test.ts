@@ -8,7 +8,8 @@ import { startMosquitto } from "../../../../test/kit/mod.ts";
 import { ManualClock } from "../../../foundation/base/mod.ts";
 import { batchOf, openWriter } from "../../../../test/contract/flow/system-under-test.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
-import { type BatchResult, FlowWriter } from "../worker/flow-writer.ts";
+import type { BatchResult } from "../worker/batch-tally.ts";
+import { FlowWriter } from "../worker/flow-writer.ts";
 import { completeSettings, expressionsOf, openDriver } from "./mod.ts";
 
 /** A mosquitto with a subscriber that records every payload. */

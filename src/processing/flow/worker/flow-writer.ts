@@ -1,6 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { assert, type Clock, nextTurn, type Random } from "../../../foundation/base/mod.ts";
-import type { BirthRecord } from "../../rules/mod.ts";
+import { type Clock, nextTurn, type Random } from "../../../foundation/base/mod.ts";
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import { type BatchMessage, readBatch } from "../batch.ts";
 import {
@@ -17,47 +16,13 @@ import {
 import type { FlowSteps, StepsResult } from "../steps/flow-steps.ts";
 import { isUnreachable, problemOf } from "../../sink/mod.ts";
 import { unwrap } from "../retry-envelope.ts";
-import { StepRow } from "../steps/step-message.ts";
-import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
-import type { WindowOutcome } from "../windows/window-step.ts";
 import type { BeginWork } from "./batch-mark.ts";
+import { type BatchResult, BatchTally, type Outcome } from "./batch-tally.ts";
 import { BlockingRows, type SkipOutcome, type WritePhase } from "./blocking-rows.ts";
-import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
-import { type HeldMessage, HeldRows } from "./held-rows.ts";
+import { HeldRows } from "./held-rows.ts";
 import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
 import { PipelinedWrites } from "./pipelined-writes.ts";
 import { DeadlineExceeded, withDeadline } from "./with-deadline.ts";
-
-/** The final result of a batch. Each message is counted once. The unparsable fields are absent if there is none. */
-export interface BatchResult extends Partial<UnparsableCount> {
-  readonly written: number;
-  readonly filtered: number;
-  /** Indexes of the messages that expired before the sink accepted them. */
-  readonly expired: readonly number[];
-  readonly dead: readonly DeadMessage[];
-  /** Messages to append to the queue again. A message with several parts may also be in `dead`. Absent: none. */
-  readonly deferred?: readonly DeadMessage[];
-  /** Messages that stay queued, because their topics are held back, in ascending order. Absent: none. */
-  readonly held?: readonly HeldMessage[];
-  /** Why the first message is deferred. Safe for the log. */
-  readonly deferredSummary?: string;
-  /** Replaces the reason of the last dead message in the log and for viewers. Absent: there is no dead message. */
-  readonly deadSummary?: string;
-  /** Changes of the Sparkplug births, which must be stored when the batch is acknowledged. */
-  readonly births?: readonly BirthRecord[];
-  /** Like `births`, for the windows. */
-  readonly windows?: WindowOutcome;
-  /** With `listsRows`: the indexes of the messages that have had rows. */
-  readonly withRows?: readonly number[];
-}
-
-/** Callbacks for rows that are not written. */
-interface Outcome {
-  readonly expire: (row: Row) => void;
-  readonly refuse: (refusal: Refusal) => void;
-  /** Holds a row back if it has failed for `reason`, or if its topic is held back. Returns true if it does. */
-  readonly hold: (row: Row, reason?: string) => boolean;
-}
 
 /** The result of one write attempt. */
 interface Progress extends Pick<PartlyWritten, "refusals"> {
@@ -244,47 +209,10 @@ export class FlowWriter {
   ): Promise<BatchResult> {
     // A result acknowledges the oldest batch, so no batch may succeed after an aborted batch.
     this.#closing.signal.throwIfAborted();
-    const rejections: Rejection[] = [];
-    const deferrals: (Rejection & { readonly row: Row })[] = [];
-    // The held messages by index, with the reason of those that have failed.
-    const holds = new Map<number, string | undefined>();
-    const expired = new Set<number>();
-    // The number of rows by message. A message may produce several rows, or none.
-    const written = new Map<number, number>();
-    const unparsable = new Set<number>();
-    let sampled = noUnparsable;
+    const tally = new BatchTally(messages, this.held, (text) => this.#redact(text));
     for (let slice: StepsResult | null = await (prepared ?? this.#runSteps(messages)); slice !== null;) {
-      const { rows, failures, next }: StepsResult = slice;
-      for (const { step, ...failure } of failures)
-        rejections.push(withoutValues({ ...failure, summary: `${step} failed` }));
-      for (const index of rows.values()) written.set(index, (written.get(index) ?? 0) + 1);
-      for (const { message } of slice.unparsable) unparsable.add(message.source.place);
-      sampled = addUnparsable(sampled, { unparsableSamples: samplesOf(slice.unparsable) });
-      const outcome: Outcome = {
-        expire: (row) => {
-          expired.add(rows.get(row) ?? 0);
-        },
-        hold: (row, reason) => {
-          const index = rows.get(row) ?? 0;
-          const message = messages[index] as BatchMessage;
-          if (reason === undefined && !this.held.holdsTopicOf(message)) return false;
-          this.held.add(message, row);
-          holds.set(index, holds.get(index) ?? reason);
-          return true;
-        },
-        refuse: ({ row, isSkipped = false, isDeferred = false, ...why }) => {
-          assert(row instanceof StepRow, "a driver may refuse only rows that it was given");
-          if (isSkipped) {
-            const index = rows.get(row) ?? 0;
-            const left = (written.get(index) ?? 0) - 1;
-            if (left > 0) written.set(index, left);
-            else written.delete(index);
-            return;
-          }
-          if (isDeferred) return void deferrals.push({ ...why, row, message: row.input });
-          rejections.push(withoutValues({ ...why, message: row.input }));
-        },
-      };
+      const { rows, next }: StepsResult = slice;
+      const outcome = tally.add(slice);
       const isWritten = pending !== null && (await this.#wasWrittenEarly(pending, outcome));
       const sent = this.#pipelined.claim();
       if (!isWritten) await this.#writeRows(sent ?? [...rows.keys()], outcome, sent);
@@ -293,46 +221,12 @@ export class FlowWriter {
     }
     this.#overlapping?.finishOldest();
     this.#pipelined.finishOldest();
-    if (holds.size > 0) this.#markRecovered();
-    const reasons = Map.groupBy(rejections, ({ message }) => message.source.place);
-    const deferredParts = Map.groupBy(deferrals, ({ message }) => message.source.place);
-    // A held message takes its rejected and deferred parts along, because it is acknowledged as a whole.
-    const held = Array.from(holds, ([index, reason]) => {
-      const message = messages[index] as BatchMessage;
-      for (const { row } of deferredParts.get(index) ?? []) this.held.add(message, row);
-      return { index, ...this.held.complete(message, reasons.get(index) ?? [], reason) };
-    });
-    for (const index of holds.keys()) for (const parts of [reasons, deferredParts]) parts.delete(index);
-    const dead = Array.from(reasons, ([index, some]) =>
-      deadMessageOf(index, messages[index] as BatchMessage, some, (text) => this.#redact(text)),
-    );
-    dead.sort((one, other) => one.index - other.index);
-    const deferred = Array.from(deferredParts, ([index, some]) =>
-      deadMessageOf(index, messages[index] as BatchMessage, some, (text) => text),
-    );
-    const unwritten = new Set([...dead, ...deferred, ...held].map(({ index }) => index));
-    for (const index of unwritten) expired.delete(index);
-    const withRows = this.#options.listsRows === true && { withRows: [...written.keys()] };
-    // The parts of a message may have different outcomes. It counts as written only if nothing went wrong.
-    for (const index of [...unwritten, ...expired]) unparsable.delete(index);
-    for (const index of [...unwritten, ...expired, ...unparsable]) written.delete(index);
-    const births = this.#options.steps.sparkplug?.births?.takeChanges() ?? [];
-    const windows = this.#options.steps.takeWindowChanges(undefined, unwritten);
-    const result: BatchResult = {
-      ...(windows !== null && { windows }),
-      ...(births.length > 0 && { births }),
-      written: written.size,
-      filtered: messages.length - written.size - expired.size - unwritten.size - unparsable.size,
-      expired: [...expired],
-      dead,
-      ...(deferred.length > 0 && { deferred, deferredSummary: deferrals[0]?.summary ?? "" }),
-      ...(held.length > 0 && { held: held.toSorted((one, other) => one.index - other.index) }),
-      ...(sampled.unparsableSamples.length > 0 && { ...sampled, unparsable: unparsable.size }),
-      ...withRows,
-    };
-    const last = reasons.get(dead.at(-1)?.index ?? -1)?.at(-1);
-    if (last === undefined) return result;
-    return { ...result, deadSummary: this.#redact(last.summary ?? "the sink rejected the message") };
+    if (tally.hasHeld) this.#markRecovered();
+    const { steps, listsRows = false } = this.#options;
+    const { result, unwritten } = tally.finish({ listsRows });
+    const births = steps.sparkplug?.births?.takeChanges() ?? [];
+    const windows = steps.takeWindowChanges(undefined, unwritten);
+    return { ...result, ...(windows !== null && { windows }), ...(births.length > 0 && { births }) };
   }
 
   /** Waits for the attempt that overlapped with earlier batches, if there was one. Backs off if it failed. */

@@ -7,7 +7,8 @@ import { batchOf } from "../../../../test/contract/flow/system-under-test.ts";
 import { ManualClock } from "../../../foundation/base/mod.ts";
 import { completeSettings, expressionsOf, openDriver } from "../sinks/mod.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
-import { type BatchResult, FlowWriter } from "./flow-writer.ts";
+import type { BatchResult } from "./batch-tally.ts";
+import { FlowWriter } from "./flow-writer.ts";
 
 /** A connected flow, and an MQTT 5.0 server that responds only when the test lets it. Payloads are single letters. */
 class DistantBroker implements AsyncDisposable {
