@@ -1,5 +1,5 @@
 // Sends the PUBLISH packets of one connection. The library copies each packet for a retransmission that a flow never
-// uses, which costs more than the rest of a bridge. It therefore sends only QoS 2, whose handshake it implements.
+// uses, which costs more than the rest of a bridge. The library is therefore used only for the handshake of QoS 2.
 import type { IClientPublishOptions, MqttClient, Packet } from "mqtt";
 import { packetSize, writePacket } from "../../../foundation/codec/mod.ts";
 import type { Properties, ProtocolVersion, Qos } from "../../../foundation/protocol/mod.ts";

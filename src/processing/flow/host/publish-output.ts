@@ -62,7 +62,7 @@ export async function publishOutput(
   // The output of a closed flow must not follow the output of its next version, which repeats the batch.
   const mayWait = (): boolean => (flows.byNumber("running", number) ?? flows.byNumber("closing", number)) !== undefined;
   const definition = (flow ?? flows.byNumber("closing", number)?.flow)?.definition;
-  // The output of a flow that is gone cannot be told from a source's.
+  // The output of a flow that is gone is treated like the output of a source.
   const options = { mayWait, onRefused, onAccepted, isFromSource: definition?.source !== null };
   let taken = await publish(messages, onImpossible, options);
   if (flow === undefined || flows.running(flow.definition.name)?.flow !== flow) return { taken, refusals };

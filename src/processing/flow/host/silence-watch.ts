@@ -43,7 +43,7 @@ export class SilenceWatch {
     return reply !== null && "items" in reply ? reply : null;
   }
 
-  /** Resolves when that is durable. Returns false for an unknown key, and null if the flow thread does not respond. */
+  /** Resolves once the key is durably forgotten: with false if it is unknown, and null without a response. */
   async forget(key: string, tenant: string | undefined): Promise<boolean | null> {
     const { session } = this.#client;
     const reply = session.context.journal.canCommit ? await this.#ask({ action: "forget", key, tenant }) : null;

@@ -211,7 +211,7 @@ export class SilenceStep {
       throw withSummary(new TypeError(`${this.#key.text} has more than ${keyCharactersMax} characters in JSON`));
     const [key, at] = [qualified(message.tenant, json), Math.floor(message.receivedAt)];
     const known = this.#keys.windows.get(key);
-    // A retried dead letter is no news. The times of different shards and nodes can differ by a little.
+    // A retried dead letter is outdated. The times of different shards and nodes can differ by a little.
     if (known !== undefined && at < known.at - Math.min(1000, this.#periodMilliseconds / 2)) return;
     const watched = this.#clock.at(at);
     // The silence has ended while its messages were in a backlog.

@@ -172,7 +172,7 @@ function isTrue(condition: Expression, names: MessageNames): boolean {
   try {
     return condition.evaluate(names) === true;
   } catch {
-    // The caller has an error of its own.
+    // The caller reports the error of the strict evaluation.
     return false;
   }
 }

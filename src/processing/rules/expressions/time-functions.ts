@@ -69,7 +69,7 @@ function parseTime(text: string): number {
   return Date.parse(zonePattern.test(withoutComment) ? withoutComment : `${withoutComment} UTC`);
 }
 
-/** `Date.parse` carries a day beyond its month, accepts any offset, and reads a minute beyond 59 as part of the date. */
+/** `Date.parse` carries a day into the next month, accepts any offset, and reads minute 60 as part of the date. */
 function hasPossibleFields(text: string): boolean {
   const [, offset] = offsetPattern.exec(text) ?? [];
   if (offset !== undefined && parseOffset(offset.replace(/^\d(?=$|:|\d\d$)/, "0$&")) === null) return false;
