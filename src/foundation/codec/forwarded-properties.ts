@@ -1,10 +1,12 @@
-import type { Properties } from "../protocol/mod.ts";
+import { noProperties, type Properties } from "../protocol/mod.ts";
 import { decodePropertyList, encodePropertyList, propertyListSize } from "./properties.ts";
 import { Reader } from "./reader.ts";
 
 // The properties that subscribers receive unchanged ([MQTT-3.3.2-4] and [MQTT-3.3.2-15] to [MQTT-3.3.2-20]): Payload
 // Format Indicator, Content Type, Response Topic, Correlation Data and User Properties. Messages keep them in PUBLISH
 // wire format, without the length prefix.
+
+const noBytes = Buffer.alloc(0);
 
 function forwardedOf(properties: Readonly<Properties>): Properties {
   const { payloadFormatIndicator, contentType, responseTopic, correlationData, userProperties } = properties;
@@ -22,6 +24,7 @@ function forwardedOf(properties: Readonly<Properties>): Properties {
  * @throws TypeError if the Message Expiry Interval is too large
  */
 export function encodeForwardedProperties(properties: Readonly<Properties>): Buffer {
+  if (properties === noProperties) return noBytes;
   // The interval is encoded later, when an error would hit a commit or a subscriber instead of the caller.
   if ((properties.messageExpiryInterval ?? 0) > 0xffff_ffff)
     throw new TypeError("messageExpiryInterval must be at most 4294967295 seconds");

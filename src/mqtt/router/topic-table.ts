@@ -279,8 +279,8 @@ export class TopicTable {
   readonly #transientNames = new NameStorage();
   /** New topics that may still be admitted. There is no limit without {@link onTick}. */
   #admissions = Infinity;
-  /** Holds a prefix and a name while they are looked up. Allocated on first use. */
-  #joined: Buffer | null = null;
+  /** Holds a name while it is looked up. Allocated on first use. */
+  #nameBytes: Buffer | null = null;
 
   /** @param entriesMax topics kept at most, rounded up to a power of two */
   constructor(entriesMax: number, stamps: RouteStamps) {
@@ -324,7 +324,7 @@ export class TopicTable {
       if (topic.hash === hash && topic.prefix === prefix && topic.isNamedAfter(prefix.size, bytes, start, end))
         return topic;
     }
-    const joined = (this.#joined ??= Buffer.allocUnsafeSlow(topicBytesMax));
+    const joined = this.#scratch();
     const size = copyBytes(joined, copyBytes(joined, 0, prefix.bytes, 0, prefix.size), bytes, start, end);
     const topic = this.find(joined, 0, size);
     topic.prefix = prefix;
@@ -333,8 +333,9 @@ export class TopicTable {
 
   /** Returns the topic for an already validated name. */
   findName(name: TopicName): Topic {
-    const bytes = Buffer.from(name);
-    return this.find(bytes, 0, bytes.length);
+    // UTF-8 needs at most three bytes per UTF-16 code unit.
+    const bytes = name.length * 3 <= topicBytesMax ? this.#scratch() : Buffer.allocUnsafe(name.length * 3);
+    return this.find(bytes, 0, bytes.write(name));
   }
 
   /**
@@ -382,6 +383,10 @@ export class TopicTable {
     }
     if (topic.state !== "listed") this.#add(topic);
     this.#youngBytes += bytes;
+  }
+
+  #scratch(): Buffer {
+    return (this.#nameBytes ??= Buffer.allocUnsafeSlow(topicBytesMax));
   }
 
   #takeOld(bytes: Buffer, start: number, end: number, hash: number): Topic | null {

@@ -89,3 +89,30 @@ it("a subscription sees the publisher of a message that is delivered over severa
   await Promise.all([client.publishAsync("a", "", { qos: 1 }), done.promise]);
   assert.deepEqual([...new Set(seen)], ["c"]);
 });
+
+for (const bytes of [3, 20_000, 300_000]) {
+  it(`a program can reuse a buffer of ${bytes} bytes as soon as publish has returned`, async () => {
+    const payload = Buffer.alloc(bytes);
+    const publish = (broker: Pick<typeof site.broker, "publish">, topic: string): void => {
+      void broker.publish({ topic, payload: payload.fill(topic), qos: 1, retain: true });
+      payload.fill("?");
+    };
+    // The hook's message waits until the hook has returned.
+    await using site = await startEmbedded({
+      hooks: { afterPublish: ({ message }, broker) => void (message.topic === "start" && publish(broker, "h")) },
+    });
+    const [live, late] = [await site.connect(), await site.connect()];
+    const local: string[] = [];
+    await site.broker.subscribe("+", (message) => void local.push(message.payload.toString()));
+    await live.client.subscribeAsync(["p", "h"], { qos: 1 });
+    publish(site.broker, "p");
+    await late.client.publishAsync("start", "", { qos: 1 });
+    const expected = ["h".repeat(bytes), "p".repeat(bytes)];
+    const payloadsOf = async (reader: typeof live): Promise<string[]> =>
+      (await reader.receive(2)).map((message) => message.payload.toString()).toSorted();
+    assert.deepEqual(await payloadsOf(live), expected);
+    await late.client.subscribeAsync("+", { qos: 1 });
+    assert.deepEqual(await payloadsOf(late), expected);
+    assert.deepEqual(local.toSorted(), ["", ...expected]);
+  });
+}

@@ -29,16 +29,16 @@ export class ChangesInOrder {
   }
 
   /** Runs or queues a change. Returns `otherwise` if the change is rejected or fails. */
-  async act<Result>(otherwise: Result, run: () => Result | Promise<Result>): Promise<Result> {
+  act<Result>(otherwise: Result, run: () => Result | Promise<Result>): Promise<Result> {
     const { hooks, turn, atTurnEnd, waitingMax } = this.#dependencies;
-    if (this.#stopped) return otherwise;
+    if (this.#stopped) return Promise.resolve(otherwise);
     if (this.#waiting.length === 0 && !hooks.observing) {
       turn.begin();
       return this.#try(otherwise, run);
     }
     if (this.#waiting.length >= waitingMax) {
       hooks.statistics.actionsRefused++;
-      return otherwise;
+      return Promise.resolve(otherwise);
     }
     const { promise, resolve } = Promise.withResolvers<Result>();
     this.#waiting.push(() => resolve(this.#stopped ? otherwise : this.#try(otherwise, run)));

@@ -71,7 +71,7 @@ export class Commands {
       if (subscription === undefined) return "noSubscriber";
       if (!session.online && subscription.qos === 0 && !session.queuesQos0) return "offline";
       turn.refreshNow();
-      const publication = publicationOf(args, topic, turn.now, dispatcher);
+      const publication = publicationOf(args, topic, turn.now, dispatcher).keep();
       publication.durable = dispatcher.levels.isDurable(topic);
       if (dispatcher.verdicts.judgeFor(publication, topic, subscription).kind !== "accepted") return "refused";
       const outcome = this.#expect(args);

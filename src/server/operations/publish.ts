@@ -10,7 +10,7 @@ import {
   noteDiscarded,
   PublishOutcome,
 } from "../../mqtt/session/mod.ts";
-import { Publication } from "../../storage/store/mod.ts";
+import { LivePublication, type Publication } from "../../storage/store/mod.ts";
 import type { OperationShard } from "./operation.ts";
 import type { CheckedMessage } from "./server-message-checks.ts";
 import { routedTopicOf, sessionKeyOf } from "./tenants.ts";
@@ -67,7 +67,7 @@ export function check<Message extends OutgoingMessage>(
   const topic = router.topics.findName(routedTopicOf(message));
   const limit = limitOf(router, topic);
   if (limit !== null) return Promise.resolve({ kind: "refused", reason: limit });
-  return checks.check(message, publicationOf(message, topic, turn.now, dispatcher));
+  return checks.check(message, publicationOf(message, topic, turn.now, dispatcher).keep());
 }
 
 /** Counts a message that has not passed {@link check}, and that the server does not offer again. */
@@ -97,7 +97,8 @@ function discard({ context }: OperationShard, message: OutgoingMessage, why: Dis
 function publishChecked(shard: OperationShard, message: OutgoingMessage): Promise<PublishReport> {
   const { router, dispatcher, turn, journal, retained, claims } = shard.context.dependencies;
   const topic = router.topics.findName(routedTopicOf(message));
-  const publication = publicationOf(message, topic, turn.now, dispatcher);
+  let publication = publicationOf(message, topic, turn.now, dispatcher);
+  let isRouted = false as boolean;
   // Allow deleting a retained message that predates a lower topic limit. Nothing else could delete it.
   const isDeletion = publication.retain && publication.isEmpty && retained.get(topic.name) !== null;
   // Refuse instead of throwing: the caller may have the topic from a client and need not know the topic limits.
@@ -112,6 +113,7 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
   const run = (): Promise<PublishReport> =>
     shard.act(refused, async () => {
       if (isBeingDeleted(shard, message)) return refused;
+      isRouted = true;
       journal.begin();
       if (isSystem) shard.context.statistics.systemMessagesPublished++;
       const { broadcasts } = dispatcher;
@@ -143,7 +145,10 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
   const earlier = retain
     ? (claims?.replication.earlierChanges(topic, publisherId, payloadEnd - payloadStart) ?? null)
     : null;
-  return shard.publishOrder.after(publisherId, earlier, pace);
+  const report = shard.publishOrder.after(publisherId, earlier, pace);
+  // The caller may reuse its buffer while the message waits.
+  if (!isRouted) publication = publication.keep();
+  return report;
 }
 
 const lossReasons = dropReasonNames.flatMap((name, reason) => (isIntendedDrop(name) ? [] : reason));
@@ -358,7 +363,10 @@ export function limitOf(router: Router, topic: Topic): string | null {
   return topic.isReserved ? null : (router.refusalOf(topic)?.reason ?? null);
 }
 
-/** @throws TypeError if the message is invalid */
+/**
+ * Returns a message that may refer to the caller's buffer. Call `keep` to use the result after the current call.
+ * @throws TypeError if the message is invalid
+ */
 export function publicationOf(
   message: OutgoingMessage,
   topic: Topic,
@@ -369,11 +377,16 @@ export function publicationOf(
   if (![0, 1, 2].includes(qos)) throw new TypeError(`not a QoS: ${String(qos)}`);
   const { userName = publisherId === "" ? "" : null } = message;
   if (userName !== null && typeof userName !== "string") throw new TypeError("userName must be a string");
-  return new Publication({
+  const forwarded = encodeForwardedProperties(properties);
+  const body = Buffer.isBuffer(payload) ? payload : Buffer.from(payload as Uint8Array);
+  const bytes = forwarded.length === 0 ? body : Buffer.concat([forwarded, body]);
+  return new LivePublication({
     topic,
-    // The publication makes its own copy.
-    payload: Buffer.isBuffer(payload) ? payload : Buffer.from(payload as Uint8Array),
-    properties: encodeForwardedProperties(properties),
+    payload: null,
+    bytes,
+    propertiesStart: 0,
+    propertiesEnd: forwarded.length,
+    payloadEnd: bytes.length,
     qos,
     retain,
     messageExpiryInterval: properties.messageExpiryInterval ?? -1,

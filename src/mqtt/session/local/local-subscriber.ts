@@ -31,8 +31,7 @@ export class LocalSubscriber implements Receiver {
   routeMark = 0;
   routeIndex = 0;
   readonly #dependencies: LocalSubscriberDependencies;
-  readonly #waiting: { readonly publication: Publication; readonly retain: boolean; readonly client: Client | null }[] =
-    [];
+  readonly #waiting: { readonly message: ReadonlyMessage; readonly bytes: number }[] = [];
   #queuedBytes = 0;
   #closed = false;
 
@@ -53,11 +52,9 @@ export class LocalSubscriber implements Receiver {
       return this.#drop(DropReason.queueBytesFull, publication);
     if (totalBytes > settings.queuedBytesOfAllMax) return this.#drop(DropReason.allQueuesFull, publication);
     this.#count(bytes);
-    this.#waiting.push({
-      publication: publication.keep(),
-      retain,
-      client: this.#dependencies.publisherOf(publication),
-    });
+    const message = new HookMessage(publication, this.#dependencies.publisherOf(publication));
+    message.retain = retain;
+    this.#waiting.push({ message: messageData(message), bytes });
     if (this.#waiting.length === 1) this.#dependencies.atTurnEnd(() => this.#flush());
   }
 
@@ -70,13 +67,11 @@ export class LocalSubscriber implements Receiver {
 
   #flush(): boolean {
     const messages = this.#waiting.slice(0, messagesPerStep);
-    for (const { publication, retain, client } of messages) {
+    for (const { message, bytes } of messages) {
       // The callback may have closed the subscriber.
       if (this.#closed) return true;
-      const message = new HookMessage(publication, client);
-      message.retain = retain;
-      this.#count(-memoryBytesOf(publication));
-      this.#dependencies.receive(messageData(message));
+      this.#count(-bytes);
+      this.#dependencies.receive(message);
     }
     this.#waiting.splice(0, messages.length);
     return this.#waiting.length === 0;
