@@ -4,9 +4,10 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { beforeEach, describe, it } from "node:test";
 
+import { StepCounter } from "../../../test/kit/count-work.ts";
 import { assertMode, withLinks, withModes } from "../../../test/kit/posix-features.ts";
 import { parseEntry } from "./password-entry.ts";
-import { insertUser, removeUser } from "./password-file.ts";
+import { insertUser, listUsers, removeUser } from "./password-file.ts";
 import { replaceFile } from "../../foundation/base/mod.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 
@@ -117,5 +118,27 @@ describe("changing a password file", () => {
       code: "file_unwritable",
       message: `${lost}: cannot be written (ENOENT: its folder does not exist)`,
     });
+  });
+});
+
+describe("listing a password file", () => {
+  const textOf = (prefix: string): string =>
+    Array.from({ length: 2000 }, (_, at) => `${prefix}${at}:${stored}\n`).join("");
+
+  it("parses only the users of each further page", () => {
+    const file = join(temporaryFolder("auth"), "passwords");
+    writeFileSync(file, textOf("a"));
+    const after = listUsers(file, { limit: 10 }).at(-1)?.userName ?? null;
+    using counter = new StepCounter([[String.prototype, ["split"], 1]]);
+    assert.equal(listUsers(file, { limit: 10, after }).length, 10);
+    assert.ok(counter.steps < 100, `${counter.steps} steps`);
+  });
+
+  it("shows a change that keeps the size of the file", () => {
+    const file = join(temporaryFolder("auth"), "passwords");
+    for (const prefix of ["a", "b"]) {
+      writeFileSync(file, textOf(prefix));
+      assert.deepEqual(listUsers(file, { limit: 1 }), [{ userName: `${prefix}0` }]);
+    }
   });
 });

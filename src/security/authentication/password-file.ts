@@ -1,6 +1,8 @@
 import {
+  decodeText,
   finishNow,
   isTenantName,
+  readFileBytes,
   readTextFile,
   tenantNameRule,
   type TextFileOptions,
@@ -80,7 +82,7 @@ function entryFor(old: PasswordEntry | null, entry: PasswordEntry, password: Uin
 /** A user keeps its tenant unless its new entry has a tenant. */
 function replacing(old: PasswordEntry | null, { userName, entry }: PasswordUser): WrittenUser {
   const tenant = entry.tenant ?? old?.tenant;
-  const replaces = userKey(userName, (old ?? entry).tenant);
+  const replaces = old === null ? null : userKey(userName, old.tenant);
   return { userName, entry: tenant === undefined ? entry : { ...entry, tenant }, replaces };
 }
 
@@ -293,6 +295,24 @@ export interface ListedUser extends WantedUser {
   readonly generated?: true;
 }
 
+interface Listing {
+  readonly bytes: Buffer;
+  readonly users: PasswordUsers;
+  /** Sorted; null until a page needs the names. */
+  names: readonly string[] | null;
+}
+
+/** A cache of the file that was listed last, so that the pages of a list do not each parse all users. */
+let lastListing: WeakRef<Listing> | null = null;
+
+function listingOf(path: string): Listing {
+  const [bytes, last] = [readFileBytes(path, passwordFileOptions), lastListing?.deref()];
+  if (last?.bytes.equals(bytes) === true) return last;
+  const listing: Listing = { bytes, users: finishNow(parsePasswords(decodeText(bytes), path)), names: null };
+  lastListing = new WeakRef(listing);
+  return listing;
+}
+
 /**
  * The users in a password file, sorted by name and tenant.
  *
@@ -306,13 +326,14 @@ export function listUsers(
 ): ListedUser[] {
   const search = page.search?.toLowerCase() ?? "";
   const { after = null, limit = Infinity } = page;
-  const users = finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path));
+  const listing = listingOf(path);
+  const { users } = listing;
   const [afterName, afterTenant] = splitUserKey(after ?? "");
-  const names = [...new Set(page.userName === undefined ? users.names() : [page.userName])]
-    .filter((name) => name >= afterName && name.toLowerCase().includes(search))
-    .toSorted();
+  const names =
+    page.userName === undefined ? (listing.names ??= [...new Set(users.names())].toSorted()) : [page.userName];
   const listed: ListedUser[] = [];
   for (const userName of names) {
+    if (userName < afterName || !userName.toLowerCase().includes(search)) continue;
     const entries = users
       .named(userName)
       .toSorted((one, other) => ((one.tenant ?? "") < (other.tenant ?? "") ? -1 : 1));

@@ -50,19 +50,20 @@ export function* parsePasswords(
 
 /** A line to write, in the place of the user with the key `replaces` (see `userKey`) or else at the end. */
 export interface WrittenUser extends PasswordUser {
-  readonly replaces: string;
+  /** Null for a new user. */
+  readonly replaces: string | null;
 }
 
 /** Returns the text with each user's line replaced or appended. Preserves comments and line order. */
 export function withUsers(text: string, users: readonly WrittenUser[]): string {
-  const replaced = new Set(users.map(({ replaces }) => replaces));
+  const replaced = new Set(users.flatMap(({ replaces }) => replaces ?? []));
   const lines: string[] = [];
-  const positions = new Map<string, number>();
+  const positions = new Map<string | null, number>();
   // The first user decides the format of a file, so in a file of mosquitto new lines must come last.
   const appendsAll = comesFromMosquitto(text, "");
   for (const line of rawLines(text)) {
     if (line === noUsersLine && users.length > 0) continue;
-    const key = userKeyOfLine(line);
+    const key = replaced.size === 0 ? null : userKeyOfLine(line);
     if (key === null || !replaced.has(key)) lines.push(line);
     else if (!appendsAll && !positions.has(key)) positions.set(key, lines.push("") - 1);
   }
