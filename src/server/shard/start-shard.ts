@@ -270,7 +270,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const authenticators = await Authenticators.open(local, { ...watching, counters, hooks });
   opening.defer(() => authenticators.close());
   await authenticators.logReconnectTime(logger);
-  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), watching);
+  const onRulesChange = (): void => rechecks?.rulesChanged();
+  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), { ...watching, onChange: onRulesChange });
   opening.defer(() => authorizer.close());
   const descriptors = connectionsByDescriptors();
   // This call blocks in the kernel, so overlap it with opening the database on another thread.
@@ -297,7 +298,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   // All shards have the same configuration, so one of them logs its warnings. In a cluster, each node does.
   const warns = config.cluster !== null || shard.mesh === null || shard.mesh.shard % Number(config.shards) === 0;
   const hookSet = new HookSet(hooks, services.hooks, logger, () => {
-    if (hooks.hasHadAuthenticate && hooks.statistics.reloads > 0) onChange();
+    if (hooks.hasHadAuthenticate && hooks.statistics.reloads > 0) onRulesChange();
     if (warns) warnOfUncheckedRewrites(applied, hooks.modules, logger);
   });
   if (config.cluster !== null) hookSet.awaitSchemas();

@@ -87,6 +87,7 @@ export class AccessRechecks {
   #lookUpTimer: Timer | null = null;
   /** Not null while local disconnects wait for the files to settle. `since` is the time of the first change. */
   #settling: { readonly timer: Timer; readonly since: number } | null = null;
+  #haveRulesChanged = false;
   #isClosed = false;
 
   readonly #recheckAll = coalesced(() => this.#visitAll((connection) => this.recheck(connection)));
@@ -112,7 +113,13 @@ export class AccessRechecks {
     this.#scheduleLookUps();
   }
 
-  /** Call after a file, a key set or a listener has changed. */
+  /** Like {@link sourceChanged}, for a change that can also withdraw the right to a subscription. */
+  rulesChanged(): void {
+    this.#haveRulesChanged = true;
+    this.sourceChanged();
+  }
+
+  /** Call after a file of users or a key set has changed. */
   sourceChanged(): void {
     if (this.#isClosed) return;
     const now = this.#clock.now();
@@ -129,7 +136,8 @@ export class AccessRechecks {
     this.#settling = null;
     this.#disconnectLater();
     this.delayedSenders.dropRevoked();
-    void this.#checkSubscriptions();
+    if (this.#haveRulesChanged) void this.#checkSubscriptions();
+    this.#haveRulesChanged = false;
   }
 
   /** Call when a client leaves a will behind. The will is discarded if the client loses its access before it is due. */

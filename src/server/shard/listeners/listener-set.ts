@@ -189,7 +189,7 @@ export class ListenerSet {
       .filter(({ name }) => !this.#entries.has(name) || attached.some((other) => other.name === name))
       .map(({ name }): Fault => ({ kind: "listenerDown", subject: name }));
     FaultLogger.report(this.#dependencies.logger, this, faults);
-    shard.context.rechecks?.sourceChanged();
+    shard.context.rechecks?.rulesChanged();
     shard.context.rechecks?.sourcesSettled();
   }
 
