@@ -7,6 +7,8 @@ import { createRequire, isBuiltin, type ResolveHookSync } from "node:module";
 import { dirname, isAbsolute, join, resolve, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { isModuleNamespaceObject } from "node:util/types";
+import { AkasaError } from "./errors/akasa-error.ts";
+import { codeEncodingProblemOf } from "./files/code-encoding.ts";
 import { shardFiles } from "./files/shard-files.ts";
 
 /** The URL parameter that makes Node.js evaluate an ECMAScript module again. Its value is the generation. */
@@ -86,6 +88,7 @@ export class ModuleGraph {
       if (isRequire) source.requests.set(importer, new Set(source.requests.get(importer)).add(wanted));
     }
     if (isReloaded) shardFiles()?.read("content", path, Infinity);
+    if (isReloaded && source.loaded === null) checkEncoding(path);
     source.loaded ??= { stamp: stampOf(path), digest: digestOf(path) };
     if (isReloaded) source.evaluations.set(source.loaded.digest, ++this.#evaluationCount);
     const manifest = alias === null ? manifestOf(wanted, dirname(importer)) : manifestIn(file);
@@ -301,6 +304,13 @@ function stampOf(path: string): string {
 export function sharedSourceOf(path: string): Uint8Array | null {
   const version = shardFiles()?.peek(path);
   return version?.kind === "content" ? version.bytes : null;
+}
+
+/** Node.js replaces invalid bytes without an error, so a topic in another encoding would never match. */
+function checkEncoding(path: string): void {
+  if (!/\.(?:[cm]?[jt]s|json)$/.test(path) || path.includes(`${sep}node_modules${sep}`)) return;
+  const problem = codeEncodingProblemOf(sharedSourceOf(path) ?? readFileSync(path));
+  if (problem !== null) throw new AkasaError("file_malformed", `${path}: ${problem}`);
 }
 
 function digestOf(path: string): string {

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { codeEncodingProblemOf } from "./code-encoding.ts";
+
+const lineOf = (latin1: string): string | undefined =>
+  codeEncodingProblemOf(Buffer.from(latin1, "latin1"))?.split(":")[0];
+
+test("an invalid byte in a comment is harmless", () => {
+  for (const code of ["// Jörg's\na();", "/* a\n Größe */", 'a("x"); // "ü"', "a(/['\"]/); // ü", "`a`; // ü `"])
+    assert.equal(lineOf(code), undefined, code);
+});
+
+test("an invalid byte in code names its line, even after text that looks like a comment", () => {
+  for (const code of ['"a//ü"', "'/*' + 'ü' + '*/'", "`http://ü`", String.raw`/a\/\//.test("ü")`, "/ü/", "ü = 1"])
+    assert.equal(lineOf(`/* ä\n */\n${code}`), "line 3", code);
+});
+
+test("the replacement character is valid in UTF-8, and UTF-16 is refused", () => {
+  assert.equal(codeEncodingProblemOf(Buffer.from('"\uFFFD"')), null);
+  assert.match(codeEncodingProblemOf(Buffer.from("\uFEFFa()", "utf16le")) ?? "", /save the file as UTF-8/);
+});
