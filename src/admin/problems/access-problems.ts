@@ -26,7 +26,9 @@ export const accessProblems: ProblemRows<Name> = {
   subscriptionDenied: {
     severity: "warning",
     summary: "The access rules now deny an existing subscription, and MQTT cannot tell its client.",
-    remedy: `Allow the filter for that client before the rule that denies it, or remove the subscription. ${clearOrAccept}`,
+    remedy:
+      `Allow the filter for that client before the rule that denies it, or remove the subscription. ` +
+      `If the log has "subscribe denied" for the client, the client must subscribe again. ${clearOrAccept}`,
     message: (denial) => `a subscription is denied: ${denial}`,
     alert: { forMinutes: 5 },
     find: lossesOf(

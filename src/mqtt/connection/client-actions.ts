@@ -60,9 +60,8 @@ export function subscribeClient(
   const code = subscribe(connection, connection.session, { ...entry, filter, isAssigned: ofLogin === undefined }, 0);
   if (code !== "unstored" && !isFailure(code) && ofLogin !== undefined) {
     ofLogin.push({ ...entry, filter });
-    const { loginFilters, dependencies } = context;
-    if (dependencies.hooks.authorizeSubscribe !== null)
-      loginFilters.set(connection.session, (loginFilters.get(connection.session) ?? new Set<string>()).add(filter));
+    if (connection.permissions !== null || context.dependencies.hooks.authorizeSubscribe !== null)
+      context.statistics.refusedSubscriptions.exempt(connection.session, filter);
   }
   connection.consumers?.start();
   if (connection.pendingRetained !== null) connection.pump();

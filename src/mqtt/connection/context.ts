@@ -153,8 +153,6 @@ export class ConnectionContext {
   readonly arrivals: WeakMap<ClientWriter, Arrival> = new WeakMap();
   /** While the `afterConnect` hooks of a connection run, the subscriptions that the broker has made for it. */
   readonly loginSubscriptions: WeakMap<Connection, SubscribeEntry[]> = new WeakMap();
-  /** The filters that `afterConnect` hooks have given a session, if an `authorizeSubscribe` hook might deny them. */
-  readonly loginFilters: WeakMap<object, Set<string>> = new WeakMap();
   /** The connections with a SUBSCRIBE that waits for the store. */
   readonly waitingSubscribes: WeakMap<Connection, WaitingSubscribes> = new WeakMap();
   /** Continues each of these connections once the store admits data. */

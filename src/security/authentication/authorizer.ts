@@ -47,9 +47,11 @@ export type Decision =
       readonly reasonCode?: ReasonCode;
       /** True if the request could not be checked, so the client should try again later. */
       readonly isTemporary?: boolean;
+      /** True if a service has returned no verdict, as for a wrong token. Such a denial never deletes stored data. */
+      readonly isUnconfirmed?: boolean;
       /** True if the rule does nothing but discard these messages. */
       readonly isIntended?: boolean;
-      /** Absent if the default, a hook, a database or a service has decided. */
+      /** Absent if the default has decided. A hook, a database or a service need not name itself. */
       readonly rule?: DenyingRule | undefined;
       /** Present if a hook has returned nothing. `unclear`: it has never returned true, so it may mean to allow. */
       readonly missingVerdict?: "denial" | "unclear";
@@ -71,6 +73,11 @@ export interface Permissions {
   forbids?(topic: TopicName): boolean;
   /** Checked for each filter of a SUBSCRIBE. For a shared subscription, the filter after the share name is checked. */
   maySubscribe(target: FilterTarget): Decision | Promise<Decision>;
+  /**
+   * Checked for each subscription when the same user resumes a session. Denies only if the right to subscribe is
+   * withdrawn in a way that {@link mayReceive} does not enforce. Absent: every subscription stays.
+   */
+  mayKeep?(target: FilterTarget): Decision | Promise<Decision>;
   /** Checked before each delivery, including retained, queued and shared messages. */
   mayReceive(topic: TopicName): boolean;
   /**

@@ -2,7 +2,7 @@ import { allowed, type Decision, type Permissions } from "../authentication/mod.
 import type { FilterTarget, TopicName } from "../../foundation/protocol/mod.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
 import { asksForDiscard, denyingRuleOf } from "./denial.ts";
-import { type BoundRule, forbidRank, withOwnRules } from "./rule.ts";
+import { Action, type BoundRule, forbidRank, withOwnRules } from "./rule.ts";
 import type { RuleSet } from "./rule-set.ts";
 import type { Subject } from "./subject.ts";
 
@@ -74,6 +74,12 @@ export class ClientPermissions implements Permissions {
     return bound === null
       ? deniedSubscribe
       : { ...deniedSubscribe, rule: denyingRuleOf(bound.rule, this.#source.path) };
+  }
+
+  mayKeep(target: FilterTarget): Decision {
+    // The default, and a rule that also denies receiving, withhold the messages until the right returns.
+    const { rule: bound } = this.#current().subscribe(target);
+    return bound === null || (bound.rule.actions & Action.receive) !== 0 ? allowed : this.maySubscribe(target);
   }
 
   mayReceive(topic: TopicName): boolean {

@@ -43,6 +43,11 @@ export class ForbiddingPermissions implements Permissions {
     return decision.allowed ? this.#inner.maySubscribe(target) : decision;
   }
 
+  mayKeep(target: FilterTarget): Decision | Promise<Decision> {
+    const decision = this.#guard.mayKeep(target);
+    return decision.allowed ? (this.#inner.mayKeep?.(target) ?? decision) : decision;
+  }
+
   mayReceive(topic: TopicName): boolean {
     return this.#guard.mayReceive(topic) && this.#inner.mayReceive(topic);
   }

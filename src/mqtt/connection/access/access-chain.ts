@@ -119,12 +119,31 @@ export function decideSubscribe(connection: Connection, target: FilterTarget, qo
   return ifAllowed(decision, () => askSubscribeHooks(connection, target, qos));
 }
 
-/** The last link of {@link decideSubscribe}. */
-export function askSubscribeHooks(connection: Connection, target: FilterTarget, qos: Qos): Pending<Decision> {
+/** Decides whether a user keeps a subscription of its own session. */
+export function decideKeep(connection: Connection, target: FilterTarget, qos: Qos): Pending<Decision> {
+  const { context, permissions } = connection;
+  // A stream or queue checks the permissions before each delivery, and its reader pauses at its position.
+  const isConsumer = context.streams?.addresses(connection, target.filter) === true;
+  const decision = isConsumer ? allowed : (permissions?.mayKeep?.(target) ?? allowed);
+  return ifAllowed(decision, () => askSubscribeHooks(connection, target, qos));
+}
+
+/** True for a denial that may be a mistake of the hook or service. It must not delete a subscription or a message. */
+export function isInconclusive(decision: Decision): boolean {
+  if (decision.allowed) return false;
+  return decision.isTemporary === true || decision.isUnconfirmed === true || decision.missingVerdict === "unclear";
+}
+
+function askSubscribeHooks(connection: Connection, target: FilterTarget, qos: Qos): Pending<Decision> {
   const { hooks } = connection.context.dependencies;
   if (hooks.authorizeSubscribe === null) return allowed;
   const right = { client: new ConnectedClient(connection), filter: filterText(target), qos };
-  return decisionOf(hooks.decide(hooks.authorizeSubscribe, right), "a hook refused a filter");
+  const decision = decisionOf(hooks.decide(hooks.authorizeSubscribe, right), "a hook refused a filter");
+  return decision instanceof Promise ? decision.then(withHookAsRule) : withHookAsRule(decision);
+}
+
+function withHookAsRule(decision: Decision): Decision {
+  return decision.allowed ? decision : { ...decision, rule: { origin: "an authorizeSubscribe hook", text: "" } };
 }
 
 function ifAllowed(decision: Pending<Decision>, next: () => Pending<Decision>): Pending<Decision> {

@@ -8,7 +8,7 @@ import {
   type TopicName,
 } from "../../../foundation/protocol/mod.ts";
 import type { Connection } from "../connection.ts";
-import { decideSubscribe } from "./access-chain.ts";
+import { decideSubscribe, isInconclusive } from "./access-chain.ts";
 
 const decisionsMax = 1000;
 const retryMilliseconds = 1000;
@@ -49,7 +49,7 @@ export class InheritedMessages {
     await Promise.resolve();
     const filter = localName<string>(topic) as TopicFilter;
     const decision = await decideSubscribe(connection, { filter, shareName: null }, 1);
-    if (!decision.allowed && (decision.isTemporary === true || decision.missingVerdict === "unclear")) {
+    if (isInconclusive(decision)) {
       this.#enter("unavailable");
       connection.context.dependencies.loop.after(retryMilliseconds, () => this.#enter("idle"));
       return;

@@ -1,6 +1,6 @@
 // A user who resumes the session of another user must be allowed to make each of its subscriptions. `deny subscribe`,
 // `authorizeSubscribe` hooks and services for EMQX stop no deliveries, so a client identifier would otherwise be enough
-// to read a queue. The same user keeps its session, and loses only the subscriptions that a hook now denies.
+// to read a queue. The same user keeps its session, and loses only the subscriptions that they now deny.
 import {
   type FilterTarget,
   filterText,
@@ -14,7 +14,7 @@ import { type DeniedFilter, isReservation, type Session } from "../../session/mo
 import { ConnectRefused } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import { unsubscribe } from "../subscribe/handle-unsubscribe.ts";
-import { askSubscribeHooks, decideSubscribe } from "./access-chain.ts";
+import { decideKeep, decideSubscribe, isInconclusive } from "./access-chain.ts";
 import { reportDenied } from "./report-denial.ts";
 import { InheritedMessages } from "./inherited-messages.ts";
 import { type PacketSteps, resultOf } from "../input/packet-steps.ts";
@@ -27,6 +27,9 @@ interface Request {
 
 /** The result for a session that the client may resume. */
 export const nothingDenied: readonly DeniedFilter[] = [];
+
+/** The subscriptions that are checked at a time, so that a slow service does not delay CONNACK for each of them. */
+const concurrentMax = 16;
 
 const everything = "#" as TopicFilter;
 
@@ -43,33 +46,39 @@ export function* checkResume(
   const withoutConsent = needsConsent(connection) ? yield* askForConsent(connection, clientId, reclaim) : nothingDenied;
   const byRules = deniedByRules(connection, connection.context.dependencies.sessions.get(clientId));
   if (byRules.length > 0 || withoutConsent.length > 0) return [...byRules, ...withoutConsent];
-  return connection.context.dependencies.hooks.authorizeSubscribe === null
-    ? nothingDenied
-    : yield* findWithdrawn(connection, clientId, reclaim);
+  return yield* findWithdrawn(connection, clientId, reclaim);
 }
 
-/** Asks the hooks about the user's own subscriptions. During an outage, all of them stay. */
+/** Checks the user's own subscriptions. During an outage, they stay. */
 function* findWithdrawn(
   connection: Connection,
   clientId: string,
   reclaim: () => PacketSteps,
 ): PacketSteps<readonly DeniedFilter[]> {
-  const { dependencies, loginFilters } = connection.context;
+  const { dependencies, statistics } = connection.context;
+  if (connection.permissions === null && dependencies.hooks.authorizeSubscribe === null) return nothingDenied;
   const session = dependencies.sessions.get(clientId);
-  if (session?.outlivesConnection !== true || isForeign(session, connection) || hasInherited(session))
-    return nothingDenied;
+  if (session?.outlivesConnection !== true) return nothingDenied;
+  // `askForConsent` has checked these subscriptions.
+  if (needsConsent(connection) && (isForeign(session, connection) || hasInherited(session))) return nothingDenied;
+  const own = requestsOf(session).filter(
+    ({ target, isAssigned }) => !isAssigned && !statistics.refusedSubscriptions.isExempt(session, filterText(target)),
+  );
   const withdrawn: DeniedFilter[] = [];
   let hasWaited = false;
-  for (const { target, qos, isAssigned } of requestsOf(session)) {
-    const filter = filterText(target);
-    if (isAssigned || loginFilters.get(session)?.has(filter) === true) continue;
-    const pending = askSubscribeHooks(connection, target, qos);
-    hasWaited ||= pending instanceof Promise;
-    const decision = yield* resultOf(pending);
-    if (decision.allowed) continue;
-    if (decision.isTemporary === true) break;
-    if (decision.missingVerdict === "unclear") refuseForNow(decision.reason);
-    withdrawn.push({ filter, reason: decision.reason, isWithdrawn: true });
+  let isOutage = false;
+  for (let start = 0; start < own.length && !isOutage; start += concurrentMax) {
+    const checks = own.slice(start, start + concurrentMax).map(({ target, qos }) => {
+      return { filter: filterText(target), pending: decideKeep(connection, target, qos) };
+    });
+    for (const { filter, pending } of checks) {
+      hasWaited ||= pending instanceof Promise;
+      const decision = yield* resultOf(pending);
+      if (decision.allowed) continue;
+      if (decision.missingVerdict === "unclear") refuseForNow(decision.reason);
+      if (decision.isTemporary === true) isOutage = true;
+      else withdrawn.push({ filter, reason: decision.reason, rule: decision.rule, isWithdrawn: true });
+    }
   }
   if (!hasWaited) return withdrawn;
   yield* reclaim();
@@ -83,13 +92,14 @@ function refuseForNow(reason: string): never {
   throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "temporary");
 }
 
-/** Removes the subscriptions whose right a hook has withdrawn, and withholds the messages that they have queued. */
+/** Removes the subscriptions whose right is withdrawn, and withholds the messages that they have queued. */
 export function dropWithdrawn(connection: Connection, session: Session, withdrawn: readonly DeniedFilter[]): void {
-  for (const { filter, reason } of withdrawn) {
+  for (const { filter, reason, rule } of withdrawn) {
     unsubscribe(connection, session, filter);
+    connection.context.statistics.refusedSubscriptions.dropped(session, filter, { reason, rule });
     reportDenied(connection, "subscribe", filter, ReasonCode.notAuthorized, reason);
   }
-  if (withdrawn.length > 0 && session.load > 0) connection.inherited = new InheritedMessages(connection, "sameUser");
+  if (withdrawn.length > 0 && session.load > 0) connection.inherited ??= new InheritedMessages(connection, "sameUser");
 }
 
 function* askForConsent(
@@ -112,8 +122,7 @@ function* askForConsent(
         const pending = decideSubscribe(connection, target, qos);
         hasWaited ||= pending instanceof Promise;
         const decision = yield* resultOf(pending);
-        if (!decision.allowed && (decision.isTemporary === true || decision.missingVerdict === "unclear"))
-          refuseForNow(decision.reason);
+        if (!decision.allowed && isInconclusive(decision)) refuseForNow(decision.reason);
         decisions.set(filter, decision.allowed ? null : decision.reason);
       }
       const reason = decisions.get(filter) ?? null;

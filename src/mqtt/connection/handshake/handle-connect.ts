@@ -421,7 +421,10 @@ function openSession(
   const hooks = notifyConnected(connection, session, isIntact && provisional === null);
   if (!present) return;
   session.rewind();
-  connection.context.statistics.refusedSubscriptions.check(session);
+  // Only the hooks can tell which of the subscriptions they have made.
+  const check = (): void => connection.context.statistics.refusedSubscriptions.check(session);
+  if (hooks === null) check();
+  else void hooks.finished.then(check);
   if (provisional !== null && hooks !== null) return void provisional.decideAfter(hooks, session);
   connection.context.streams?.resumed(connection, session);
   resumeReplays(connection, session);

@@ -3,7 +3,7 @@
 //     client's name   a/b
 //     local name      site/a/b                      with the listener's mount point; access rules and hooks see this
 //     qualified name  $akasa-tenant/acme/site/a/b   with the client's tenant; the router and the store see this
-import type { Decision, Permissions, ReceiveGate } from "../../../security/authentication/mod.ts";
+import { allowed, type Decision, type Permissions, type ReceiveGate } from "../../../security/authentication/mod.ts";
 import {
   type FilterTarget,
   filterText,
@@ -168,6 +168,10 @@ export class TenantPermissions implements Permissions {
   /** Filters are checked before they are qualified. */
   maySubscribe(target: FilterTarget): Decision | Promise<Decision> {
     return this.#local.maySubscribe(target);
+  }
+
+  mayKeep(target: FilterTarget): Decision | Promise<Decision> {
+    return this.#local.mayKeep?.(target) ?? allowed;
   }
 
   hides(topic: TopicName): boolean {

@@ -55,10 +55,22 @@ export class RefusedSubscriptions {
   readonly #checked = new WeakMap<Subscribed, Checked>();
   /** Some of the clients with a refused subscription. */
   readonly #reminded = new Set<string>();
+  /** The filters that `afterConnect` hooks have given a session. The store does not mark them. */
+  readonly #loginFilters = new WeakMap<Subscribed, Set<string>>();
   #remindedAt = 0;
 
   constructor(losses: LossTable) {
     this.#losses = losses;
+  }
+
+  /** Call when an `afterConnect` hook has made a subscription, for which the client needs no right. */
+  exempt(session: Subscribed, filter: string): void {
+    this.#loginFilters.set(session, (this.#loginFilters.get(session) ?? new Set<string>()).add(filter));
+  }
+
+  /** True if {@link exempt} was called since the session came to this shard. */
+  isExempt(session: Subscribed, filter: string): boolean {
+    return this.#loginFilters.get(session)?.has(filter) === true;
   }
 
   /** Call when a session's rights may have changed. Rights that need a lookup wait for a withheld message. */
@@ -82,6 +94,12 @@ export class RefusedSubscriptions {
     }
   }
 
+  /** Call when a resumed session has lost a subscription. Its client believes that the session is intact. */
+  dropped(session: Subscribed, filter: string, denial: Pick<Denial, "rule" | "reason">): void {
+    const cause = accessLossOf("subscriptionDenied", denial);
+    this.#losses.open(session.tenant?.name, cause).add(session.clientId, filter, 0);
+  }
+
   /** Checks the known clients again once a minute, because a shared group skips a denied member without a drop. */
   remind(now: number, sessions: { get(clientId: string): Subscribed | null }): void {
     if (now - this.#remindedAt < remindMilliseconds) return;
@@ -98,10 +116,10 @@ export class RefusedSubscriptions {
       const filter = localName(node.filter).replace(position, "") as TopicFilter;
       const kind = address.exec(filter)?.[1];
       const isWorker = kind === "queue" || (kind === "stream" && group !== null);
-      // The rules do not apply to a subscription that the broker has made, unless it names a stream or queue.
-      if (isAssigned && kind === undefined) continue;
-      if (isReservation(filter) || node.filter === lostFilterOf(clientId)) continue;
       const target = { filter, shareName: group?.shareName ?? null };
+      // The rules do not apply to a subscription that the broker has made, unless it names a stream or queue.
+      if (kind === undefined && (isAssigned || this.isExempt(session, filterText(target)))) continue;
+      if (isReservation(filter) || node.filter === lostFilterOf(clientId)) continue;
       const apply = (decision: Decision | undefined): void => {
         if (decision === undefined || decision.allowed || decision.isTemporary === true) return;
         const cause = accessLossOf(isWorker ? "workerDenied" : "subscriptionDenied", decision);

@@ -1,13 +1,14 @@
 import type { ClientWriter } from "../delivery/client-writer.ts";
 import type { QueueLimits } from "../settings.ts";
 import type { ArmedWill } from "../wills/will.ts";
-import type { Permissions } from "../../../security/authentication/mod.ts";
+import type { DenyingRule, Permissions } from "../../../security/authentication/mod.ts";
 
 /** A subscription of a session that its new client may not make. */
 export interface DeniedFilter {
   /** As in SUBSCRIBE. */
   readonly filter: string;
   readonly reason: string;
+  readonly rule?: DenyingRule | undefined;
   /** True if the user is the same, so that the session stays without this subscription. */
   readonly isWithdrawn?: true;
 }

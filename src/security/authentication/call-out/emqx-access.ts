@@ -1,11 +1,11 @@
 // Decides on topics in the order of EMQX: superuser, the rules of the login, the service, and then the access file.
 
 import type { Clock } from "../../../foundation/base/mod.ts";
-import type { TopicFilter, TopicName } from "../../../foundation/protocol/mod.ts";
+import type { FilterTarget, TopicFilter, TopicName } from "../../../foundation/protocol/mod.ts";
 import type { AclAction } from "../authentication-result.ts";
 import { type AccessQuestion, allowed, type Decision, type ExternalAccess, type Permissions } from "../authorizer.ts";
 import type { Expiring } from "../external/expiring-cache.ts";
-import { ClientAccess, type RightsAnswer } from "../external/external-permissions.ts";
+import { ClientAccess, type RightsAnswer, unavailable } from "../external/external-permissions.ts";
 import { decideByRules, type EmqxRule } from "./emqx-acl.ts";
 import type { Ruling } from "./service.ts";
 
@@ -26,6 +26,7 @@ type TopicQuestion = Parameters<ExternalAccess["explain"]>[0];
 const fileMilliseconds = 1000;
 
 const denial: Decision = { allowed: false, reason: "no rule allows this request" };
+const withdrawn: Decision = { ...denial, rule: { origin: "the HTTP authenticator", text: "" } };
 const nothing: Permissions = {
   mayConnect: () => allowed,
   mayPublish: () => denial,
@@ -48,8 +49,10 @@ export class EmqxAccess implements ExternalAccess {
   extend(file: Permissions): Permissions {
     const answerTo = (action: AclAction, topic: string, ruling: (Ruling & Expiring) | null): RightsAnswer | null => {
       if (ruling === null) return null;
-      if (ruling.kind !== "ignore") return { isAllowed: ruling.kind === "allow", end: ruling.end };
-      return { isAllowed: this.#isAllowedBy(file, action, topic), end: this.#clock.now() + fileMilliseconds };
+      const { kind, end, isUnconfirmed = false } = ruling;
+      if (kind !== "ignore") return { isAllowed: kind === "allow", isUnconfirmed, end };
+      const isAllowed = this.#isAllowedBy(file, action, topic);
+      return { isAllowed, isUnconfirmed, end: this.#clock.now() + fileMilliseconds };
     };
     const source = {
       cached: (action: AclAction, topic: string) => answerTo(action, topic, this.#known(action, topic)),
@@ -62,6 +65,7 @@ export class EmqxAccess implements ExternalAccess {
       mayConnect: () => file.mayConnect(),
       mayPublish: (topic) => cached.mayPublish(topic),
       maySubscribe: ({ filter }) => cached.maySubscribe({ filter, shareName: null }),
+      mayKeep: (target) => this.#mayKeep(file, target),
       mayReceive: (topic) => cached.mayReceive(topic),
       // The subscription to a stream names no topics, so the service has not decided on them.
       hides: (topic) =>
@@ -85,6 +89,16 @@ export class EmqxAccess implements ExternalAccess {
     if (kind === "ignore")
       return { allowed: true, explanation: "the authenticator checks subscriptions, not deliveries" };
     return { allowed: kind === "allow", explanation: `the authenticator ${kind === "allow" ? "allows" : "denies"} it` };
+  }
+
+  async #mayKeep(file: Permissions, target: FilterTarget): Promise<Decision> {
+    const { filter } = target;
+    const ruling = this.#known("subscribe", filter) ?? (await this.#service?.lookUp("subscribe", filter)) ?? null;
+    if (ruling === null) return unavailable;
+    if (ruling.kind === "allow" || ruling.isUnconfirmed === true) return allowed;
+    if (ruling.kind === "deny") return withdrawn;
+    // With a service, the file does not withhold the topics to which it allows no subscription.
+    return this.#service === null ? (file.mayKeep?.(target) ?? allowed) : file.maySubscribe(target);
   }
 
   /** Returns null if the decision needs a request. Services for EMQX know no deliveries. */

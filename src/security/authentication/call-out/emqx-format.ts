@@ -148,7 +148,8 @@ function resultIn({
 
 /** EMQX ignores a 4xx status, so that a wrong URL or token opens every topic. */
 function rulingIn(response: ServiceResponse): Ruling | Failure {
-  if (response.status >= 400) return { kind: "deny" };
+  if (response.status >= 400) return { kind: "deny", isUnconfirmed: true };
   const result = resultIn(response);
-  return result.kind === "failed" ? result : { kind: result.kind };
+  if (result.kind === "failed") return result;
+  return { kind: result.kind, isUnconfirmed: result.kind === "ignore" && result.body["result"] === undefined };
 }

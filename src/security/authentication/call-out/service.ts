@@ -33,6 +33,8 @@ export type Failure = Extract<TextAnswer, { kind: "failed" }>;
 /** The decision of a service on a topic or a superuser. */
 export interface Ruling {
   readonly kind: "allow" | "deny" | "ignore";
+  /** True if the response has no verdict, so that a wrong token or URL may be its cause. */
+  readonly isUnconfirmed?: boolean;
 }
 
 /** Dependencies of an {@link HttpService}. */

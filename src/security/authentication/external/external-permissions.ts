@@ -19,6 +19,8 @@ export const accessNumbers: Readonly<Record<AclAction, number>> = { receive: 1, 
 /** The decision of a database or service. */
 export interface RightsAnswer extends Expiring {
   readonly isAllowed: boolean;
+  /** True if a denial may only mean that the service has rejected the request. */
+  readonly isUnconfirmed?: boolean;
 }
 
 /** The access rights of one client. */
@@ -40,7 +42,13 @@ interface HeldMessage {
 }
 
 const denied: Decision = { allowed: false, reason: "the access rights of the user do not include this topic" };
-const unavailable: Decision = { allowed: false, reason: "the access rights cannot be checked now", isTemporary: true };
+const unconfirmed: Decision = { ...denied, isUnconfirmed: true };
+/** The decision while the database or service fails. */
+export const unavailable: Decision = {
+  allowed: false,
+  reason: "the access rights cannot be checked now",
+  isTemporary: true,
+};
 
 /** Decisions that are cached for each client and action. */
 const decisionsMax = 256;
@@ -217,7 +225,10 @@ class ExternalPermissions implements Permissions, ReceiveGate {
     const entry =
       answer === null
         ? { decision: unavailable, end: this.#clock.now() + retryMilliseconds }
-        : { decision: answer.isAllowed ? allowed : denied, end: answer.end };
+        : {
+            decision: answer.isAllowed ? allowed : answer.isUnconfirmed === true ? unconfirmed : denied,
+            end: answer.end,
+          };
     (this.#decisions[action] ??= new ExpiringCache(decisionsMax, this.#clock)).set(topic, entry);
     return entry.decision;
   }

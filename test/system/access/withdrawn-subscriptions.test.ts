@@ -1,0 +1,127 @@
+// The subscriptions that a user keeps when it resumes its own session after a change of its rights.
+import assert from "node:assert/strict";
+import { type Reply, startHttpServer } from "../../kit/http-server.ts";
+import type { ConfigOverrides } from "../../kit/mod.ts";
+import type { MqttJs } from "../kit/mqttjs-client.ts";
+import { scenario } from "../kit/scenario.ts";
+import { ClosedSite, persistent } from "./closed-site.ts";
+
+const session = { ...persistent, clientId: "c" };
+const json = (body: object): Reply => ({ body: JSON.stringify(body) });
+
+async function subscribeAndLeave(site: ClosedSite, filters: string[]): Promise<void> {
+  const { client } = await site.logIn("ann", session);
+  await client.subscribeAsync(filters, { qos: 1 });
+  await client.endAsync();
+}
+
+async function publish(site: ClosedSite, ...topics: string[]): Promise<void> {
+  for (const topic of topics) await site.broker.publish({ topic, payload: "1", qos: 1 });
+}
+
+async function topicsOf(client: MqttJs, count: number): Promise<string> {
+  return (await client.receive(count)).map(({ topic }) => topic).join(" ");
+}
+
+/** Restarts the broker, so that only the store knows the session. */
+async function openWithRules(site: ClosedSite, rules: string, settings: ConfigOverrides): Promise<void> {
+  await site.open({ ...settings, acl: { file: site.write("acl", rules) } }, ["ann"]);
+}
+
+function openWithService(site: ClosedSite, url: string, settings: ConfigOverrides): Promise<void> {
+  const http = { format: "emqx", url, acl_url: `${url}acl`, cache_seconds: 0 } as const;
+  const acl = { file: site.write("acl", "allow all other\n") };
+  return site.start({ ...settings, auth: { enable: true }, acl, authenticators: [{ http }] });
+}
+
+for (const shards of [1, 2]) {
+  for (const rule of ["deny subscribe lost", "forbid subscribe lost"]) {
+    scenario(`${rule} removes only that subscription, and is reported (shards: ${shards})`, async () => {
+      await using site = new ClosedSite();
+      await openWithRules(site, "allow all #\n", { shards });
+      await subscribeAndLeave(site, ["kept", "lost"]);
+      await publish(site, "lost", "kept");
+      await site.broker.stop();
+      await openWithRules(site, `${rule}\nallow all #\n`, { shards });
+      const resumed = await site.logIn("ann", session);
+      await publish(site, "lost", "kept");
+      assert.equal(await topicsOf(resumed, 2), "kept kept");
+      assert.match(await site.problems(), /client c subscribes to lost; [^"]*acl:1 denies it/);
+    });
+  }
+
+  scenario(`deny subscribe removes no subscription that the broker has made (shards: ${shards})`, async () => {
+    await using site = new ClosedSite();
+    const hooks = [{ module: "akasa:auto-subscribe", options: { subscriptions: [{ filter: "automatic", qos: 1 }] } }];
+    const rules = "deny subscribe #\nallow receive #\n";
+    await openWithRules(site, rules, { shards, hooks });
+    const { client } = await site.logIn("ann", session);
+    await site.broker.subscribeClient("c", "assigned", { qos: 1 });
+    await client.endAsync();
+    await publish(site, "automatic", "assigned");
+    await site.broker.stop();
+    await openWithRules(site, rules, { shards, hooks });
+    assert.equal(await topicsOf(await site.logIn("ann", session), 2), "automatic assigned");
+    assert.doesNotMatch(await site.problems(), /subscriptionDenied/);
+  });
+
+  for (const [name, reply, expected] of [
+    ["a denial", json({ result: "deny" }), "kept kept"],
+    ["ignore, which leaves the denial to the file", json({ result: "ignore" }), "kept kept"],
+    ["status 401", { status: 401, body: "" }, "lost kept lost kept"],
+    ["an error without a result", json({ error: "wrong token" }), "lost kept lost kept"],
+    ["an outage", { status: 503, body: "" }, "lost kept lost kept"],
+  ] as const) {
+    scenario(`when acl_url responds with ${name}, a session gets ${expected} (shards: ${shards})`, async () => {
+      let isChanged = false;
+      await using server = await startHttpServer(({ body }) =>
+        isChanged && body.includes('"lost"') ? reply : json({ result: "allow" }),
+      );
+      await using site = new ClosedSite();
+      await openWithService(site, server.url, { shards });
+      await subscribeAndLeave(site, ["kept", "lost"]);
+      await publish(site, "lost", "kept");
+      await site.broker.stop();
+      isChanged = true;
+      await openWithService(site, server.url, { shards });
+      const resumed = await site.logIn("ann", session);
+      await publish(site, "lost", "kept");
+      assert.equal(await topicsOf(resumed, expected.split(" ").length), expected);
+      assert.equal((await site.problems()).includes("subscriptionDenied"), !expected.includes("lost"));
+      await resumed.client.subscribeAsync("more");
+    });
+  }
+}
+
+for (const [name, rules] of [
+  ["deny all", "deny all paused\nallow all #\n"],
+  ["the default", "allow all kept\n"],
+  ["mosquitto's deny", "user ann\ntopic deny paused\ntopic readwrite #\n"],
+] as const) {
+  scenario(`a subscription whose messages ${name} withholds works again when the right returns`, async () => {
+    await using site = new ClosedSite();
+    await openWithRules(site, "allow all #\n", {});
+    await subscribeAndLeave(site, ["paused"]);
+    await site.broker.stop();
+    await openWithRules(site, rules, {});
+    await site.logIn("ann", session);
+    await site.broker.stop();
+    await openWithRules(site, "allow all #\n", {});
+    await publish(site, "paused");
+    assert.equal(await topicsOf(await site.logIn("ann", session), 1), "paused");
+  });
+}
+
+scenario("a wrong service token refuses another user, and does not discard the session", async () => {
+  let isRejecting = false;
+  await using server = await startHttpServer(({ path }) =>
+    isRejecting && path === "/acl" ? { status: 401, body: "" } : json({ result: "allow" }),
+  );
+  await using site = new ClosedSite();
+  await openWithService(site, server.url, {});
+  await subscribeAndLeave(site, ["kept"]);
+  await publish(site, "kept");
+  isRejecting = true;
+  await assert.rejects(site.logIn("bob", session), /closed before a CONNACK/);
+  assert.equal(await topicsOf(await site.logIn("ann", session), 1), "kept");
+});
