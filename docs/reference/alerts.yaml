@@ -52,7 +52,7 @@ groups:
           summary: No running node has the floating address, so devices cannot connect.
           description: Check that keepalived runs on both nodes, with the right interface, address and readiness URL.
       - alert: AkasaNoMajority
-        expr: akasa_cluster_has_leader == 0 and on (instance) akasa_cluster_node_running
+        expr: akasa_problems{problem="noLeader"} > 0
         for: 1m
         labels:
           severity: critical
@@ -547,7 +547,7 @@ groups:
           problem: subscriptionDenied
         annotations:
           summary: The access rules now deny an existing subscription, and MQTT cannot tell its client.
-          description: Allow the filter for that client before the rule that denies it, or remove the subscription. Then run `akasa losses clear`, or `akasa losses accept` if the loss is intended.
+          description: Allow the filter for that client before the rule that denies it, or remove the subscription. If the log has "subscribe denied" for the client, the client must subscribe again. Then run `akasa losses clear`, or `akasa losses accept` if the loss is intended.
       - alert: AkasaWorkerDenied
         expr: akasa_problems{problem="workerDenied"} > 0
         for: 5m

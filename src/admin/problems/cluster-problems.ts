@@ -95,11 +95,7 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
     severity: "critical",
     summary: "The cluster has no leader, so durable writes are rejected.",
     remedy: "Start a quorum of the etcd members. After a permanent loss, use `akasa cluster recover`.",
-    alert: {
-      name: "AkasaNoMajority",
-      expression: "akasa_cluster_has_leader == 0 and on (instance) akasa_cluster_node_running",
-      forMinutes: 1,
-    },
+    alert: { name: "AkasaNoMajority", forMinutes: 1 },
     find: inCluster(({ leader }) => when(leader === null, { warning: "cluster: etcd has no leader" })),
   },
   nodeUnreachable: {
