@@ -23,6 +23,7 @@ export function Affected(props: AffectedProps) {
 
 function Subject({ alert: { kind, subject, tenant, about = {} }, showsPath = false }: AffectedProps) {
   const { clientId, topic, receiver, file, source = "" } = about;
+  if (about["omitted"] !== undefined) return <Code>{subject}</Code>;
   if (kind === "messagesDropped") {
     const name = clientId === undefined || clientId === "" ? topic : withTenant(clientId, tenant);
     return (

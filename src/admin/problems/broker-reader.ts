@@ -1,7 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { type Clock, type Fault, type Logger, timedOut, within } from "../../foundation/base/mod.ts";
+import { lossProblems } from "../../mqtt/session/mod.ts";
 import type { Broker, FlowStatus, ListenerStats } from "../../server/broker/mod.ts";
-import { hasUnsharedProblems, sharedProblemsOf, withOtherNodes } from "./node-problems.ts";
+import { isSummary, sharedProblemsOf, withOtherNodes } from "./node-problems.ts";
 import { logProblem } from "./problem-log.ts";
 import { noticeOf } from "./problem-notices.ts";
 import { findProblems } from "./table.ts";
@@ -77,8 +78,10 @@ export class BrokerReader {
     if (changes === 0 && clock.now() - this.#announcedAt < announceMilliseconds) return;
     this.#announcedAt = clock.now();
     const { cluster } = broker;
-    const unshared = hasUnsharedProblems(cluster) ? await this.#lossesOfAllNodes(snapshot) : [];
-    const problems = [...unshared, ...withOtherNodes(this.#tracker.problems, cluster, undefined)].map(noticeOf);
+    const shown = withOtherNodes(this.#tracker.problems, cluster, undefined);
+    const omittedLosses = shown.filter((each) => isSummary(each) && lossProblems.some((kind) => kind === each.kind));
+    const unshared = omittedLosses.length > 0 ? await this.#lossesOfAllNodes(snapshot) : [];
+    const problems = [...unshared, ...shown.filter((each) => !omittedLosses.includes(each))].map(noticeOf);
     await broker.call("announceProblems", { node: cluster?.node ?? "", problems });
   }
 

@@ -28,3 +28,25 @@ test("a tenant sees only its own problems on other nodes, and no node names", ()
   const others = [own, { ...own, tenant: "other" }, reloadFailed].map((each) => Object.assign({ node: "b" }, each));
   assert.deepEqual(withOtherNodes([], clusterWith(...others), "acme"), [own]);
 });
+
+test("known problems displace neither a new kind nor a new cause, and the omitted problems are counted", () => {
+  const losses = Array.from(
+    { length: 70 },
+    (_, since) => ({ kind: "publishDenied", subject: `t${since}`, since }) as const,
+  );
+  const shared = sharedProblemsOf([...losses, { kind: "workerDenied", subject: "worker", since: 0 }]);
+  assert.deepEqual(
+    shared.map(({ subject }) => subject),
+    [...losses.slice(21).map(({ subject }) => subject), "worker", "21 more, which only their own node lists"],
+  );
+});
+
+test("the problems of many tenants do not displace the node's own, and each tenant learns of its problem", () => {
+  const losses = Array.from(
+    { length: 70 },
+    (_, at) => ({ kind: "publishDenied", subject: "", tenant: `t${at}`, since: 9 }) as const,
+  );
+  const shared = sharedProblemsOf([...losses, reloadFailed]);
+  assert.ok(shared.some(({ subject }) => subject === reloadFailed.subject));
+  assert.ok(losses.every(({ tenant }) => shared.some((problem) => problem.tenant === tenant)));
+});

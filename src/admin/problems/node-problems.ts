@@ -29,21 +29,46 @@ function isOfOneNode({ kind }: CurrentProblem): boolean {
   return !(kind in flowProblems) && !/^(?:stream|queue|group|clientIdConflict)/.test(kind);
 }
 
-/** Returns what the other nodes show of this node's problems. Counts are omitted, because they change all the time. */
+/**
+ * Returns what the other nodes show of this node's problems. Counts are omitted, because they change all the time.
+ * Beyond the limit, each kind and tenant keeps its newest problems, and has one more item that counts the others.
+ */
 export function sharedProblemsOf(problems: readonly CurrentProblem[]): CurrentProblem[] {
-  return problems
-    .filter(isOfOneNode)
-    .slice(0, sharedMax)
+  const own = problems.filter(isOfOneNode);
+  const omitted = new Set(inTurns(own).slice(sharedMax));
+  const shown = own
+    .filter((problem) => !omitted.has(problem))
     .map((problem) => {
       const { count: _, ...shared } = problem;
       return Object.assign(shared, { subject: problem.subject.slice(0, subjectLengthMax) });
     });
+  return [...shown, ...groupsOf([...omitted]).map(summaryOf)];
 }
 
-/** True if another node may have more problems than it shares. */
-export function hasUnsharedProblems(cluster: ClusterStatus | null): boolean {
-  const byNode = Map.groupBy(cluster?.problemsElsewhere ?? [], ({ node }) => node);
-  return byNode.values().some(({ length }) => length >= sharedMax);
+function groupsOf(problems: readonly CurrentProblem[]): CurrentProblem[][] {
+  return [...Map.groupBy(problems, ({ kind, tenant = "" }) => `${kind} ${tenant}`).values()];
+}
+
+/** The newest problem of each group comes first, then the second of each. In a turn, tenants come last. */
+function inTurns(problems: readonly CurrentProblem[]): CurrentProblem[] {
+  return groupsOf(problems.toSorted((one, other) => other.since - one.since))
+    .flatMap((group) =>
+      group.map((problem, turn) => ({ problem, rank: 2 * turn + Number(problem.tenant !== undefined) })),
+    )
+    .toSorted((one, other) => one.rank - other.rank)
+    .map(({ problem }) => problem);
+}
+
+function summaryOf(group: readonly CurrentProblem[]): CurrentProblem {
+  const { kind, tenant, since } = group.at(-1) as CurrentProblem;
+  const subject = `${group.length} more, which only their own node lists`;
+  const about = { omitted: String(group.length) };
+  return { kind, ...(tenant !== undefined && { tenant }), key: "omitted", subject, about, since };
+}
+
+/** True for an item that counts the problems which a node does not share. */
+export function isSummary({ about }: Pick<CurrentProblem, "about">): boolean {
+  return about?.["omitted"] !== undefined;
 }
 
 /**

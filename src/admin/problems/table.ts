@@ -47,6 +47,7 @@ export function findProblems(snapshot: Snapshot, time: number): NamedFinding[] {
 /** Describes one occurrence of a problem in English. */
 export function problemMessage(name: ProblemName, subject: string, about: Finding["about"] = {}): string {
   const { message, summary } = problemTable[name];
-  if (message !== undefined) return message(subject, about);
+  // The subject of a summary is only a number of problems.
+  if (message !== undefined && about["omitted"] === undefined) return message(subject, about);
   return `${summary.charAt(0).toLowerCase()}${summary.slice(1, -1)}${subject === "" ? "" : `: ${subject}`}`;
 }

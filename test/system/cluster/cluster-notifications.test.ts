@@ -71,6 +71,13 @@ async function notifyThroughFailover(): Promise<void> {
     const starts = (await untilSent([0, 1, 2], "publishDenied")).filter((event) => event === "problem_started");
     assert.equal(starts.length, 1 + denied.length);
   });
+  await eventually(async () => {
+    const { alerts } = (await (await request(1, "status")).json()) as ApiSchemas["Status"];
+    const messages = alerts.flatMap(({ kind, message }) => (kind === "publishDenied" ? message : []));
+    assert.match(messages.join(), /publishes to t59;/);
+    const more = /: (\d+) more, which/.exec(messages.join())?.[1];
+    assert.equal(messages.length - 1 + Number(more), denied.length);
+  });
 }
 
 scenario("a cluster sends a problem once through a failover, and replicates its acceptance", notifyThroughFailover, {
