@@ -11,6 +11,7 @@ export {
   discardOf,
   noteDiscarded,
   noteLost,
+  revokedWill,
 } from "./delivery/discards.ts";
 export { dropMessage, type DropReports, dropUnhandled, dropUnread } from "./delivery/drop-message.ts";
 export { burst as queueBurst } from "./limits/queue-admission.ts";
@@ -87,6 +88,6 @@ export { exceededLimit } from "./limits/queue-admission.ts";
 export { putInOrder } from "./wills/will-queueing.ts";
 export type { DeniedFilter, OpenRequest } from "./lifecycle/open-request.ts";
 export type { StoredName } from "./queue/outbox.ts";
-export { joinLosses, type Loss, type LossCause, lossProblems } from "./delivery/losses.ts";
+export { joinLosses, type Loss, type LossCause, type LossListener, lossProblems } from "./delivery/losses.ts";
 export { accessLossOf } from "./delivery/refused-subscriptions.ts";
 export { RestoreRoom } from "./lifecycle/restore-room.ts";

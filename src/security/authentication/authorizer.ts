@@ -51,7 +51,7 @@ export type Decision =
       readonly isUnconfirmed?: boolean;
       /** True if the rule does nothing but discard these messages. */
       readonly isIntended?: boolean;
-      /** Absent if the default has decided. A hook, a database or a service need not name itself. */
+      /** Absent if the default has decided. A database, a service or a hook need not name itself. */
       readonly rule?: DenyingRule | undefined;
       /** Present if a hook has returned nothing. `unclear`: it has never returned true, so it may mean to allow. */
       readonly missingVerdict?: "denial" | "unclear";

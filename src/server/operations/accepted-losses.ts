@@ -2,6 +2,7 @@
 import { recordTopicOf } from "../../foundation/protocol/mod.ts";
 import { originOf } from "../../mqtt/hooks/mod.ts";
 import type { Loss, LossCause } from "../../mqtt/session/mod.ts";
+import { SaveSchedule } from "./save-schedule.ts";
 import { type StateHolder, retainState } from "./state-messages.ts";
 import { type SlotOfShard, StoredLosses } from "./stored-losses.ts";
 
@@ -23,12 +24,31 @@ const prefix = "accepted-";
 export class AcceptedLosses {
   readonly #shard: StateHolder;
   readonly #records: StoredLosses;
+  readonly #schedule: SaveSchedule;
   /** The causes that were in effect at the last review. */
   #inEffect: ReadonlySet<string> = new Set();
 
   constructor(shard: StateHolder, slot: SlotOfShard) {
     this.#shard = shard;
     this.#records = new StoredLosses(shard, slot);
+    const { loop, journal } = shard.context.dependencies;
+    this.#schedule = new SaveSchedule(loop, () => {
+      this.save("all");
+      return journal.canCommit;
+    });
+  }
+
+  /** Stores the losses from now on as they happen. Call when the retained messages are restored. */
+  start(): void {
+    const { losses } = this.#shard.context.statistics;
+    losses.listen(this.#schedule.onLoss);
+    if (losses.list().length > 0) this.#schedule.onLoss("first");
+  }
+
+  /** Cancels the pending write. */
+  stop(): void {
+    this.#shard.context.statistics.losses.listen(null);
+    this.#schedule.cancel();
   }
 
   /**
@@ -59,11 +79,11 @@ export class AcceptedLosses {
   problems(): Loss[] {
     const { statistics, dependencies } = this.#shard.context;
     statistics.refusedSubscriptions.remind(dependencies.loop.now(), dependencies.sessions);
-    return this.save("due");
+    return this.save("entries");
   }
 
   /** Stores and returns the losses whose causes are not accepted. See {@link StoredLosses.save}. */
-  save(changes: "due" | "all"): Loss[] {
+  save(changes: "entries" | "all"): Loss[] {
     this.review();
     const losses = this.#shard.context.statistics.losses.list().filter(({ id }) => !this.#inEffect.has(id));
     this.#records.save(losses, changes);
@@ -74,7 +94,7 @@ export class AcceptedLosses {
   clear(selects: (loss: { readonly id: string; readonly tenant: string | undefined }) => boolean): string[] {
     this.#records.restore();
     const ids = this.#shard.context.statistics.losses.clear(selects);
-    this.save("due");
+    this.save("entries");
     return ids;
   }
 

@@ -12,15 +12,12 @@ export interface SlotOfShard {
 
 const recordName = /^loss-(\d+)-/;
 
-/** The interval at which a recurring loss is stored. A crash loses the count since the last write. */
-const saveMilliseconds = 60_000;
-
 /** The records of one shard's losses. */
 export class StoredLosses {
   readonly #shard: StateHolder;
   readonly #slot: SlotOfShard;
-  /** The records whose losses are in the table or were cleared, with the monotonic time of their last write. */
-  readonly #savedAt = new Map<string, number>();
+  /** The records whose losses are in the table or were cleared. */
+  readonly #known = new Set<string>();
 
   constructor(shard: StateHolder, slot: SlotOfShard) {
     this.#shard = shard;
@@ -33,27 +30,27 @@ export class StoredLosses {
     const { own, count } = this.#slot;
     for (const [name, text] of dependencies.retained.records) {
       const slot = Number(recordName.exec(name)?.[1]);
-      if (this.#savedAt.has(name) || !(slot === own || (own === 0 && slot >= count()))) continue;
-      this.#savedAt.set(name, -Infinity);
+      if (this.#known.has(name) || !(slot === own || (own === 0 && slot >= count()))) continue;
+      this.#known.add(name);
       statistics.losses.restore(JSON.parse(text) as Loss);
     }
   }
 
   /**
    * Makes the records equal to these losses. Call {@link restore} first.
-   * @param changes `due` postpones the changes of an entry that was stored recently
+   * @param changes `entries` only adds and deletes records, and leaves their counts
    */
-  save(losses: readonly Loss[], changes: "due" | "all"): void {
-    const { retained, journal, loop } = this.#shard.context.dependencies;
+  save(losses: readonly Loss[], changes: "entries" | "all"): void {
+    const { retained, journal } = this.#shard.context.dependencies;
     if (!journal.canCommit) return;
     const current = new Map(losses.map((loss) => [`loss-${this.#slot.own}-${loss.id}`, loss]));
     const texts = new Map<string, string>();
-    for (const name of this.#savedAt.keys()) {
-      if (!retained.records.has(name)) this.#savedAt.delete(name);
+    for (const name of this.#known) {
+      if (!retained.records.has(name)) this.#known.delete(name);
       else if (!current.has(name)) texts.set(name, "");
     }
     for (const [name, loss] of current) {
-      if (changes === "due" && loop.now() - (this.#savedAt.get(name) ?? -Infinity) < saveMilliseconds) continue;
+      if (changes === "entries" && retained.records.has(name)) continue;
       const text = JSON.stringify(loss);
       if (text !== retained.records.get(name)) texts.set(name, text);
     }
@@ -61,7 +58,7 @@ export class StoredLosses {
     void this.#shard.act(null, () => {
       journal.begin();
       for (const [name, text] of texts) {
-        this.#savedAt.set(name, loop.now());
+        this.#known.add(name);
         retainState(this.#shard, recordTopicOf(name), text);
       }
       return null;

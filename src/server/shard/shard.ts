@@ -362,6 +362,7 @@ export class Shard {
     if (willChecks !== null) await willChecks;
     this.context.offlinePendingRetained.finishAll();
     this.actions.operations.acceptedLosses.save("all");
+    this.actions.operations.acceptedLosses.stop();
     this.turn.flush();
     this.#warnOfDelayed();
     await this.journal.close();

@@ -344,6 +344,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await hookSet.start(config, clock, plugins);
     await listenerSet.catchUp(config);
     hooksStarted(hooks);
+    actions.operations.acceptedLosses.start();
     const allHooks = hooks.modules.map((module) => module.hooks);
     requireAuthentication(config, allHooks);
     if (warns) await warnOfConfig(config, hooks, logger);

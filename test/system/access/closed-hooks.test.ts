@@ -211,3 +211,20 @@ scenario("after a restart, a will is discarded if its user is removed or a rule 
   await site.open(settings, ["ann", "watcher"], hook);
   assert.equal((await (await watch(site)).next()).topic, "unnamed");
 });
+
+for (const shards of [1, 2]) {
+  scenario(`a revoked client's will is a loss, apart from the default's denials (shards: ${shards})`, async () => {
+    await using site = new ClosedSite();
+    await site.open({ shards, acl: { file: site.write("acl", "allow all old/#\n") } }, ["ann", "gone"]);
+    const revoked = await site.logIn("gone", { will });
+    const { client } = await site.logIn("ann");
+    await client.publishAsync("other", "1");
+    await client.publishAsync("old/sync", "1", { qos: 1 });
+    site.writeUsers(["ann"]);
+    await site.broker.reload();
+    await revoked.closed();
+    const problems = await site.problems();
+    assert.match(problems, /publishes to old\/state; its will is discarded, because the client has lost its access/);
+    assert.match(problems, /publishes to other; the access rules do not allow/);
+  });
+}

@@ -138,12 +138,7 @@ function askSubscribeHooks(connection: Connection, target: FilterTarget, qos: Qo
   const { hooks } = connection.context.dependencies;
   if (hooks.authorizeSubscribe === null) return allowed;
   const right = { client: new ConnectedClient(connection), filter: filterText(target), qos };
-  const decision = decisionOf(hooks.decide(hooks.authorizeSubscribe, right), "a hook refused a filter");
-  return decision instanceof Promise ? decision.then(withHookAsRule) : withHookAsRule(decision);
-}
-
-function withHookAsRule(decision: Decision): Decision {
-  return decision.allowed ? decision : { ...decision, rule: { origin: "an authorizeSubscribe hook", text: "" } };
+  return decisionOf(hooks.decide(hooks.authorizeSubscribe, right), "a hook refused a filter");
 }
 
 function ifAllowed(decision: Pending<Decision>, next: () => Pending<Decision>): Pending<Decision> {

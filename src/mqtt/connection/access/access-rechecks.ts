@@ -8,7 +8,7 @@ import {
 } from "../../../security/authentication/mod.ts";
 import { type Clock, coalesced, nextTurn, pause, type Timer } from "../../../foundation/base/mod.ts";
 import { ReasonCode } from "../../../foundation/protocol/mod.ts";
-import { type ArmedWill, DeniedAction, noteDiscarded, type RemovedUserCheck } from "../../session/mod.ts";
+import { type ArmedWill, DeniedAction, noteDiscarded, type RemovedUserCheck, revokedWill } from "../../session/mod.ts";
 import { closeConnection, ConnectRefused, guarded } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import type { ConnectionContext } from "../context.ts";
@@ -377,7 +377,7 @@ function closeFor(connection: Connection, { reason, isRevoked }: Problem): void 
   if (isRevoked && session !== null && session.will !== null) {
     const { statistics, turn } = connection.context;
     statistics.denied[DeniedAction.will] = (statistics.denied[DeniedAction.will] as number) + 1;
-    noteDiscarded(statistics, session.will.publication, { cause: "access", reason }, turn.now);
+    noteDiscarded(statistics, session.will.publication, { ...revokedWill, reason }, turn.now);
     session.will = null;
   }
   closeConnection(connection, ReasonCode.notAuthorized, reason);

@@ -10,7 +10,7 @@ import {
   type TopicFilter,
 } from "../../../foundation/protocol/mod.ts";
 import { decodeLastConnection, lostFilterOf, lostUser } from "../../../storage/store/mod.ts";
-import { type DeniedFilter, isReservation, type Session } from "../../session/mod.ts";
+import { accessLossOf, type DeniedFilter, isReservation, type Session } from "../../session/mod.ts";
 import { ConnectRefused } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import { unsubscribe } from "../subscribe/handle-unsubscribe.ts";
@@ -77,7 +77,8 @@ function* findWithdrawn(
       if (decision.allowed) continue;
       if (decision.missingVerdict === "unclear") refuseForNow(decision.reason);
       if (decision.isTemporary === true) isOutage = true;
-      else withdrawn.push({ filter, reason: decision.reason, rule: decision.rule, isWithdrawn: true });
+      else
+        withdrawn.push({ filter, reason: decision.reason, withdrawal: accessLossOf("subscriptionDenied", decision) });
     }
   }
   if (!hasWaited) return withdrawn;
@@ -94,9 +95,10 @@ function refuseForNow(reason: string): never {
 
 /** Removes the subscriptions whose right is withdrawn, and withholds the messages that they have queued. */
 export function dropWithdrawn(connection: Connection, session: Session, withdrawn: readonly DeniedFilter[]): void {
-  for (const { filter, reason, rule } of withdrawn) {
+  for (const { filter, reason, withdrawal } of withdrawn) {
     unsubscribe(connection, session, filter);
-    connection.context.statistics.refusedSubscriptions.dropped(session, filter, { reason, rule });
+    if (withdrawal !== undefined)
+      connection.context.statistics.refusedSubscriptions.dropped(session, filter, withdrawal);
     reportDenied(connection, "subscribe", filter, ReasonCode.notAuthorized, reason);
   }
   if (withdrawn.length > 0 && session.load > 0) connection.inherited ??= new InheritedMessages(connection, "sameUser");

@@ -311,7 +311,7 @@ function* claimAndCheck(
   });
   return {
     ...claimed,
-    cleanStart: denied.some(({ isWithdrawn }) => !isWithdrawn) && hooks.afterConnect === null,
+    cleanStart: denied.some(({ withdrawal }) => withdrawal === undefined) && hooks.afterConnect === null,
     denied,
   };
 }
@@ -372,7 +372,7 @@ function openSession(
   const isStored = terms.expirySeconds > 0 && journal.log !== null;
   sessions.get(terms.clientId)?.writer?.beforeTakeover?.({ cleanStart: terms.cleanStart, isLate: false });
   const { denied } = terms;
-  const foreign = denied.find(({ isWithdrawn }) => !isWithdrawn) ?? null;
+  const foreign = denied.find(({ withdrawal }) => withdrawal === undefined) ?? null;
   // The mark of inherited messages is stored, and makes the next connection repeat a check that is not finished.
   if (!terms.cleanStart)
     connection.inherited =

@@ -62,7 +62,7 @@ export class ProvisionalResume {
     loop.wake();
     guarded(connection, () => {
       const all = this.#missing(hooks);
-      const missing = all.find(({ isWithdrawn }) => !isWithdrawn);
+      const missing = all.find(({ withdrawal }) => withdrawal === undefined);
       this.#isKept = missing === undefined;
       if (missing === undefined) this.#keep(session, all);
       else this.#replace(session, hooks, missing);

@@ -11,7 +11,14 @@ import {
   type Refused,
 } from "../../hooks/mod.ts";
 import { localName, ReasonCode, tenantOf } from "../../../foundation/protocol/mod.ts";
-import { DeniedAction, type Discard, noteDiscarded, type Session, type WillCheck } from "../../session/mod.ts";
+import {
+  DeniedAction,
+  type Discard,
+  noteDiscarded,
+  revokedWill,
+  type Session,
+  type WillCheck,
+} from "../../session/mod.ts";
 import { decodeLastConnection, decodeSender, type Publication } from "../../../storage/store/mod.ts";
 import { decideTarget, targetDenied } from "../access/access-chain.ts";
 import { shown } from "../client-problems.ts";
@@ -21,8 +28,6 @@ import type { ConnectionContext } from "../context.ts";
 import { hasRevokedCredential } from "../access/stored-credential.ts";
 
 type Checked = ReturnType<WillCheck["apply"]>;
-
-const revoked: Discard = { cause: "access", reason: "the client has lost its access" };
 
 const deniedTopic: Discard = {
   cause: "access",
@@ -81,7 +86,7 @@ export class WillChecks implements WillCheck {
     const { author, tls, isListed } = decodeSender(will.author);
     if (tls !== null && !this.#local.has(will)) {
       if (this.#opening !== null) return this.#opening.promise.then(() => this.apply(will, lastConnection));
-      if (hasRevokedCredential(this.#context, will)) return this.#discard(will, revoked);
+      if (hasRevokedCredential(this.#context, will)) return this.#discard(will, revokedWill);
     }
     const sender = this.#senders.get(will);
     // A retained or queued will must not keep its connection in memory.

@@ -3,6 +3,7 @@
 import { isAnnouncement, localName, type TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Decision, DenyingRule } from "../../../security/authentication/mod.ts";
 import type { Statistics } from "../statistics.ts";
+import type { LossCause } from "./losses.ts";
 import { type RecentDrop, RecentDrops } from "./recent-drops.ts";
 import { accessLossOf } from "./refused-subscriptions.ts";
 
@@ -21,6 +22,8 @@ export interface Discard {
   readonly reason: string;
   /** The reason in the table of losses, if `reason` differs from message to message. */
   readonly sharedReason?: string;
+  /** The entry in the table of losses, if no rule or limit is behind the discard. */
+  readonly loss?: LossCause;
   /** True if the configuration asks for the discard, as a filter does. */
   readonly isIntended?: boolean;
   /** See `HookOrigin.version`. */
@@ -30,6 +33,20 @@ export interface Discard {
   /** The problem if the publisher does not learn of the discard. Absent if there is none, or another report. */
   readonly problem?: "publishDenied" | "publishRefused" | undefined;
 }
+
+/** Describes the will of a client that is removed, banned or otherwise revoked. */
+export const revokedWill: Discard = {
+  cause: "access",
+  reason: "the client has lost its access",
+  problem: "publishDenied",
+  loss: {
+    problem: "publishDenied",
+    cause: "denied",
+    source: "",
+    reason: "its will is discarded, because the client has lost its access",
+    version: "",
+  },
+};
 
 /** Describes a message that its publisher may not publish. Only hooks choose a reason code. */
 export function discardOf(decision: Decision & { readonly allowed: false }): Discard {
@@ -41,11 +58,13 @@ export function discardOf(decision: Decision & { readonly allowed: false }): Dis
 
 /** Enters a discard of which its publisher does not learn into the table of losses. */
 export function noteLost({ losses, tenants }: Statistics, clientId: string, topic: TopicName, discard: Discard): void {
-  const { problem, cause, source = "", version = losses.limitVersionOf(cause) } = discard;
+  const { problem, cause, rule, source = "", version = losses.limitVersionOf(cause) } = discard;
   const reason = discard.sharedReason ?? discard.reason;
   // Bridges announce their state on a topic that access rules rarely cover.
   if (problem === undefined || isAnnouncement(localName(topic))) return;
-  const loss = cause === "access" ? accessLossOf(problem, discard) : { problem, cause, source, reason, version };
+  const loss =
+    discard.loss ??
+    (cause === "access" ? accessLossOf(problem, { rule, reason }) : { problem, cause, source, reason, version });
   losses.open(tenants.of(clientId || topic)?.name, loss).add(clientId, topic, 1);
 }
 

@@ -53,8 +53,17 @@ const entriesMax = 512;
 const samplesMax = 10;
 const charactersMax = 256;
 const quietMilliseconds = 86_400_000;
+const knownByReason: ReadonlySet<string> = new Set(["access", "denied", "limit", "topic"]);
 
 type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+
+/** Learns of each loss, in the middle of a delivery. `first`: the entry is new, or returns after a quiet day. */
+export type LossListener = (loss: "first" | "further") => void;
+
+interface EntryHost {
+  readonly now: () => number;
+  readonly onLoss: LossListener;
+}
 
 /** Collects the losses of one cause. */
 export class LossEntry {
@@ -62,23 +71,24 @@ export class LossEntry {
   readonly tenant: string | undefined;
   cause: LossCause;
   lastAt: number;
-  readonly #now: () => number;
+  readonly #host: EntryHost;
   readonly #samples: Writable<LossSample>[] = [];
   #firstAt: number;
   #count = 0;
 
-  constructor(tenant: string | undefined, cause: LossCause, now: () => number) {
+  constructor(tenant: string | undefined, cause: LossCause, host: EntryHost) {
     this.id = fingerprintOf(tenant, keyOf(cause));
     this.tenant = tenant;
     this.cause = cause;
-    this.#now = now;
-    this.#firstAt = this.lastAt = now();
+    this.#host = host;
+    this.#firstAt = this.lastAt = host.now();
   }
 
   /** Allocates nothing once the sample is full. The names may be qualified. */
   add(clientId: string, topic: string, count: number): void {
-    const now = this.#now();
+    const now = this.#host.now();
     if (now - this.lastAt >= quietMilliseconds) this.#restart(now);
+    this.#host.onLoss(this.#samples.length === 0 ? "first" : "further");
     this.#count += count;
     this.lastAt = now;
     const client = bounded(clientId);
@@ -142,10 +152,21 @@ export class LossTable {
   readonly #drops = new Map<string | undefined, Map<string, LossEntry>>();
   #limitVersions: Readonly<Record<string, string>> = {};
   #size = 0;
+  #listener: LossListener | null = null;
+  /** In a full table, causes may evict each other with every message, so no entry counts as new. */
+  readonly #entryHost: EntryHost = {
+    now: () => this.#now(),
+    onLoss: (loss) => this.#listener?.(this.#size === entriesMax ? "further" : loss),
+  };
 
   /** @param now returns milliseconds since the Unix epoch */
   constructor(now: () => number) {
     this.#now = now;
+  }
+
+  /** Sets or removes the table's only listener. */
+  listen(listener: LossListener | null): void {
+    this.#listener = listener;
   }
 
   /** Sets the version of the limits behind each cause. */
@@ -167,7 +188,7 @@ export class LossTable {
     if (known !== undefined && known.cause.source !== cause.source) known.cause = cause;
     if (known !== undefined) return known;
     if (this.#size === entriesMax) this.#evict();
-    const entry = new LossEntry(tenant, { ...cause, reason: shown(bounded(cause.reason)) }, this.#now);
+    const entry = new LossEntry(tenant, { ...cause, reason: shown(bounded(cause.reason)) }, this.#entryHost);
     this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? new Map<string, LossEntry>()).set(key, entry));
     this.#size++;
     return entry;
@@ -241,9 +262,9 @@ function joinEntries(same: readonly Loss[]): Loss {
   };
 }
 
-/** An access rule is known by its text. The broker's own limits differ only in their reasons. */
+/** An access rule is known by its text. Other denials and the broker's own limits differ only in their reasons. */
 function keyOf({ problem, cause, source, reason, version }: LossCause): string {
-  const name = cause === "limit" || cause === "topic" ? reason : cause === "access" && version !== "" ? "" : source;
+  const name = cause === "access" && version !== "" ? "" : knownByReason.has(cause) ? reason : source;
   return `${problem}\0${cause}\0${name}\0${version}`;
 }
 

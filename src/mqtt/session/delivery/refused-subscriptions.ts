@@ -39,12 +39,12 @@ const remindedMax = 256;
 const address = /\$(queue|stream)\//;
 const position = /(?<=\$stream\/[^/@]+)@[^/]*/;
 
-/** Describes a denial by the access rules. */
+/** Describes a denial. Only a hook chooses a reason code. Its reason is omitted, because a client may influence it. */
 export function accessLossOf(
   problem: LossCause["problem"],
-  { rule, reason }: Pick<Denial, "rule" | "reason">,
+  { rule, reason, reasonCode }: Pick<Denial, "rule" | "reason" | "reasonCode">,
 ): LossCause {
-  const { origin: source = "", text: version = "" } = rule ?? {};
+  const { origin: source = reasonCode === undefined ? "" : "a hook", text: version = "" } = rule ?? {};
   return { problem, cause: "access", source, reason: source === "" ? reason : `${source} denies it`, version };
 }
 
@@ -95,8 +95,7 @@ export class RefusedSubscriptions {
   }
 
   /** Call when a resumed session has lost a subscription. Its client believes that the session is intact. */
-  dropped(session: Subscribed, filter: string, denial: Pick<Denial, "rule" | "reason">): void {
-    const cause = accessLossOf("subscriptionDenied", denial);
+  dropped(session: Subscribed, filter: string, cause: LossCause): void {
     this.#losses.open(session.tenant?.name, cause).add(session.clientId, filter, 0);
   }
 

@@ -24,7 +24,7 @@ export class DiscardLog {
     const isDenied = typeof cause !== "string";
     const isNews = (isDenied || messages > 0) && this.#budget.take();
     if (!isNews && this.#logger.debugEnabled === false) return;
-    const details = isDenied ? { cause: "subscription_denied", ...cause } : { cause };
+    const details = isDenied ? { cause: "subscription_denied", filter: cause.filter, reason: cause.reason } : { cause };
     const fields = shortenedFields({ ...clientFields(clientId), ...details, messages });
     this.#logger[isNews ? (isDenied ? "warn" : "info") : "debug"]("session discarded", fields);
   }

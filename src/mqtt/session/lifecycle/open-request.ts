@@ -1,16 +1,16 @@
 import type { ClientWriter } from "../delivery/client-writer.ts";
+import type { LossCause } from "../delivery/losses.ts";
 import type { QueueLimits } from "../settings.ts";
 import type { ArmedWill } from "../wills/will.ts";
-import type { DenyingRule, Permissions } from "../../../security/authentication/mod.ts";
+import type { Permissions } from "../../../security/authentication/mod.ts";
 
 /** A subscription of a session that its new client may not make. */
 export interface DeniedFilter {
   /** As in SUBSCRIBE. */
   readonly filter: string;
   readonly reason: string;
-  readonly rule?: DenyingRule | undefined;
-  /** True if the user is the same, so that the session stays without this subscription. */
-  readonly isWithdrawn?: true;
+  /** Present if the user is the same, so that the session stays without this subscription. */
+  readonly withdrawal?: LossCause;
 }
 
 /** The session parameters of a CONNECT. */

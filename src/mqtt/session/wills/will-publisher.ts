@@ -5,7 +5,7 @@ import { allowed, type Decision, type Permissions } from "../../../security/auth
 import { HookMessage } from "../../hooks/mod.ts";
 import { clientFields, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { decodeLastConnection, decodeSender, type Publication } from "../../../storage/store/mod.ts";
-import { discardOf, noteDiscarded } from "../delivery/discards.ts";
+import { discardOf, noteDiscarded, revokedWill } from "../delivery/discards.ts";
 import { PublishOutcome } from "../delivery/dispatcher.ts";
 import { recordNoWill } from "../lifecycle/session-records.ts";
 import type { Session } from "../session.ts";
@@ -62,7 +62,7 @@ interface PendingWill extends DueWill {
   ordered?: Promise<void>;
 }
 
-const revoked: Decision = { allowed: false, reason: "the client has lost its access" };
+const revoked: Decision = { allowed: false, reason: revokedWill.reason };
 
 /** Takes each due will through the states of {@link WillState}. */
 export class WillPublisher {
@@ -262,7 +262,7 @@ export class WillPublisher {
     if (will.state !== "authorizing") return;
     if (!decision.allowed) {
       const { statistics, loop } = this.#dependencies;
-      noteDiscarded(statistics, will.publication, discardOf(decision), loop.now());
+      noteDiscarded(statistics, will.publication, decision === revoked ? revokedWill : discardOf(decision), loop.now());
       return this.#checked(will, null);
     }
     const { publication: original, restoredConnection } = will.armed;
