@@ -102,3 +102,15 @@ test("a shard that has gone is not waited for, and what it wanted is forgotten",
   assert.deepEqual(all[0]?.words(), ["puback #1 0x10", "suback 2"]);
   assert.deepEqual(fresh.words(), ["connack"]);
 });
+
+test("a client without an identifier is accepted only after a busy shard has had its turn", async () => {
+  await using cluster = new MemoryCluster({ shards: 2, seed });
+  await cluster.settled();
+  const client = cluster.stream(1);
+  client.connect("");
+  // No batch arrives meanwhile. Shard 0 may not have read the retained message of the script's previous command.
+  for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+  assert.deepEqual(client.words(), []);
+  await cluster.settled();
+  assert.deepEqual(client.words(), ["connack"]);
+});
