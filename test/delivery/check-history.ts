@@ -1,7 +1,7 @@
 // Runs a history, compares the trace with the reference broker, and shrinks a history that fails.
 import { checkGroups } from "./check-groups.ts";
 import { checkJobOrder } from "./check-job-order.ts";
-import { checkDeliveries, checkLoss, checkQos0Continues, checkResponses } from "./check-loss.ts";
+import { checkDeliveries, checkLoss, checkQos0Continues, checkRefusals, checkResponses } from "./check-loss.ts";
 import { checkOptions } from "./check-options.ts";
 import { checkOrder, checkTurns } from "./check-order.ts";
 import { checkRetained } from "./check-retained.ts";
@@ -24,6 +24,7 @@ export function violationsOf(trace: Trace): Violation[] {
     ...trace.violations,
     ...checkSessions(trace),
     ...checkResponses(broker),
+    ...checkRefusals(broker),
     ...checkDeliveries(broker),
     ...checkLoss(broker, ledger),
     ...checkGroups(broker, ledger),

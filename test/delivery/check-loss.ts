@@ -9,6 +9,7 @@ import {
   type Message,
   nameOf,
   stops,
+  storeCheckMilliseconds,
   type Trace,
   type Violation,
 } from "./trace.ts";
@@ -156,6 +157,25 @@ export function* checkResponses(broker: ReferenceBroker): Generator<Violation> {
       if (isWaiting || mayNeedDisk(broker, message)) continue;
     }
     yield { rule: isRefused ? "refused" : "unacknowledged", detail: nameOf(message) };
+  }
+}
+
+/** A full store accepts no message that an offline session would have to store. */
+export function* checkRefusals({ trace, copies }: ReferenceBroker): Generator<Violation> {
+  for (const { message, session, group, isCertain, qosMin } of copies) {
+    const { sentAt, acknowledgedAt } = message;
+    if (group !== null || !isCertain || qosMin === 0 || message.size === "empty" || acknowledgedAt === Infinity)
+      continue;
+    const isFull = trace.outages.some(
+      ({ kind, from, to }) =>
+        kind === "full" &&
+        from + storeCheckMilliseconds < sentAt &&
+        to - storeCheckMilliseconds > acknowledgedAt + 1 &&
+        !trace.had(stops, from, acknowledgedAt),
+    );
+    const since = trace.settledBefore(sentAt);
+    if (isFull && session.connections.every(({ openedAt, leftAt }) => leftAt < since || openedAt > acknowledgedAt))
+      yield { rule: "not-refused", detail: `${nameOf(message)} for ${session.client}` };
   }
 }
 

@@ -50,7 +50,7 @@ const featuresOfVariant: Record<Variant, readonly Feature[]> = {
   statuses: ["wills", "slow", "backlogs"],
   /** Workers reconnect with jobs in flight. */
   workers: ["groups", "worker", "slow"],
-  /** Subscriptions overlap, and have every option. */
+  /** Subscriptions overlap, have every option, and meet a full store. */
   options: ["retained", "backlogs"],
 };
 
@@ -165,6 +165,7 @@ class HistoryGenerator {
     else if (this.#variant === "failures") this.#failMeanwhile(client);
     else if (this.#variant === "statuses") this.#reportStatuses(client);
     else if (this.#variant === "workers") this.#reconnectWorker(client);
+    else if (this.#chance(35)) this.#publishUnderPressure(client);
     else this.#overlap(client);
   }
 
@@ -231,6 +232,19 @@ class HistoryGenerator {
     if (this.#chance(60)) this.#leave(client);
     this.#steps.push({ do: "settle" });
     this.#publishBurst(this.#pick(this.#clients));
+  }
+
+  /** A full store meets a subscriber that is behind, first with its own message and then with another client's. */
+  #publishUnderPressure(other: string): void {
+    const steps = this.#steps;
+    const [client, topic, settle] = ["e", "own/0", { do: "settle" }] as const;
+    const shard = this.#random.below(6);
+    const publish = (from: string): Step => ({ do: "publish", client: from, topic, qos: 1 });
+    steps.push({ do: "connect", client, shard, expirySeconds: longSeconds, receiveMaximum: 1, slow: true });
+    steps.push({ do: "subscribe", client, filter: topic, qos: 1, noLocal: this.#chance(75) }, settle);
+    steps.push(publish(other), publish(other), settle, { do: "store", state: "full" }, { do: "wait", seconds: 4 });
+    steps.push(publish(client), settle, { do: "disconnect", client }, settle);
+    steps.push(publish(other), settle, { do: "store", state: "open" });
   }
 
   #run(): void {

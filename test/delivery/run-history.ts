@@ -14,13 +14,10 @@ import {
 import { MemoryDatabase } from "../fixtures/store/memory-database.ts";
 import { ScriptedClient } from "./scripted-client.ts";
 import { SimulatedBroker } from "../fixtures/shard/simulated-broker.ts";
-import { Trace } from "./trace.ts";
+import { storeCheckMilliseconds, Trace } from "./trace.ts";
 
 /** Longer than the broker delays any commit or confirmation. */
 const silenceMilliseconds = 124;
-
-/** The broker checks the size of its store, and retries a failed write, once a second. */
-const storeCheckMilliseconds = 1200;
 
 /** After a shard's crash, the other shards wait half a second for its inbox entries. */
 const orphanMilliseconds = 700;

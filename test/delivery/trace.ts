@@ -166,6 +166,9 @@ export class Trace {
   }
 }
 
+/** The broker checks the size of its store, and retries a failed write, once a second. */
+export const storeCheckMilliseconds = 1200;
+
 /** The outages that end the process. */
 export const stops = ["restart", "crash"] as const;
 
