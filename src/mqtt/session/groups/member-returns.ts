@@ -148,7 +148,9 @@ export class MemberReturns {
     groups: readonly GroupName[],
     selection: Selection,
   ): Promise<void> {
-    for (const group of groups) this.#backlogs.obtain(group).returning++;
+    // A reservation has no backlog of its own. The end of such a backlog would unsubscribe the group's members.
+    const waiting = groups.map((group) => (isReservation(group.filter) ? counterpartOf(group) : group));
+    for (const group of waiting) this.#backlogs.obtain(group).returning++;
     durable.redeliveries++;
     try {
       await this.#scan(session.clientId, durable, selection);
@@ -158,7 +160,7 @@ export class MemberReturns {
     durable.redeliveries--;
     session.accountQueuedBytes();
     session.writer?.pumpLater();
-    for (const group of groups) this.#backlogs.obtain(group).returning--;
+    for (const group of waiting) this.#backlogs.obtain(group).returning--;
   }
 
   async #scan(clientId: string, durable: DurableQueue, { which, isWanted, shouldContinue }: Selection): Promise<void> {
