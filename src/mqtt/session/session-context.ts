@@ -14,6 +14,8 @@ import type { SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
 import type { StoredName } from "./queue/outbox.ts";
 import type { SweepScheduler } from "./expiry/sweep-scheduler.ts";
+import type { BoundJobWait } from "./groups/bound-jobs.ts";
+import type { ClientWriter } from "./delivery/client-writer.ts";
 import type { Dispatcher } from "./delivery/dispatcher.ts";
 import type { RegistryDependencies, SessionRegistry } from "./lifecycle/registry.ts";
 
@@ -46,6 +48,7 @@ export interface SessionContext extends RegistryDependencies {
   readonly totals: { excessSentBytes: number; waitingQos0: number };
   /** Pumps the session after the next commit. */
   readonly pumpWhenCommitted: (mailbox: Mailbox) => void;
+  readonly boundJobWaits: WeakMap<ClientWriter, BoundJobWait>;
   readonly sweeps: SweepScheduler;
   /** Receives the store's keys for a message that enters no outbox. */
   readonly storeOnly: { readonly name: StoredName };

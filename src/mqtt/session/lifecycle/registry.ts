@@ -114,6 +114,7 @@ export class SessionRegistry {
       replays: new UnfinishedReplays(),
       totals: { excessSentBytes: 0, waitingQos0: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
+      boundJobWaits: new WeakMap(),
       sweeps: new SweepScheduler(dependencies.loop),
       storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
     };

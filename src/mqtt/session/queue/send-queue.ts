@@ -1,10 +1,11 @@
 // The outgoing messages of one session, from their arrival until they are sent.
 import { assert } from "../../../foundation/base/mod.ts";
-import type { DeliveryOptions, SharedGroup, Subscription } from "../../router/mod.ts";
+import { type DeliveryOptions, hasAffinity, type SharedGroup, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "../delivery/client-writer.ts";
 import { adopt } from "../stored/loaded-messages.ts";
+import { boundJobAwaitsCommit } from "../groups/bound-jobs.ts";
 import { JobTurns } from "../groups/job-turns.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
@@ -334,6 +335,7 @@ export class SendQueue {
       this.#context.pumpWhenCommitted(this.mailbox);
       return this.#storeAttempt;
     }
+    if (qos === 2 && this.#awaitsEarlierAcks(writer, outbox)) return this.#storeAttempt;
     return this.#yieldsToStreams(writer, outbox) ? "blocked" : this.#sendFirst(writer, outbox, position);
   }
 
@@ -346,6 +348,11 @@ export class SendQueue {
     if (this.mailbox.durable?.awaitsPresence() !== true) return false;
     this.#context.pumpWhenCommitted(this.mailbox);
     return true;
+  }
+
+  #awaitsEarlierAcks(writer: ClientWriter, outbox: Outbox): boolean {
+    if (this.mailbox.durable === null || outbox.subscription(outbox.next).group === null) return false;
+    return hasAffinity(this.#context.settings.sharedStrategy) && boundJobAwaitsCommit(this.mailbox, writer, outbox);
   }
 
   #awaitsResume(): boolean {
