@@ -52,15 +52,6 @@ export const historyOf: Record<Exception, History> = {
     [...absent, publish("t/0", { size: "large" }), publish("t/0"), settle],
     [connect("a", { smallPackets: true }), ...crashAfter("a < m1")],
   ),
-  willsOfOneShutdown: history(
-    { shards: 2, settings: { max_messages_per_second: 10 } },
-    [...subscriber("a", "t/1"), connect("p", { will, expirySeconds: 0 }), settle, ...repeat(25, qos0)],
-    [
-      connect("p", { will, shard: 1, expirySeconds: 0, cleanStart: true }),
-      { do: "run", passes: 20 },
-      { do: "restart" },
-    ],
-  ),
   willsOfOneCrash: history(
     { shards: 3 },
     // The second crash hits shard 1.

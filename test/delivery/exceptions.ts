@@ -26,7 +26,6 @@ export const guaranteeOf = {
   passesFullQueue: "At a queue's limit in bytes",
   passesInbox: "Between shards, so do wills",
   passesUndoneDrop: "A dropped or replaced message can return after newer messages",
-  willsOfOneShutdown: "if the broker stops while the old connection's input waits",
   willsOfOneCrash: "if a shard crashes just after the reconnect",
   replayListsNewValue: "If a topic changes during a retained replay",
   replayListsUncommitted: "A new subscriber can get another shard's uncommitted retained value",
@@ -80,7 +79,6 @@ const ofOrder: PassingExceptions = [
   ["passesFullQueue", passesFullQueue],
   ["passesInbox", passesInbox],
   ["passesUndoneDrop", passesUndoneDrop],
-  ["willsOfOneShutdown", areWillsOfOneShutdown],
   ["willsOfOneCrash", areWillsOfOneCrash],
   ["replayListsNewValue", replayListsNewValue],
   ["replayListsUncommitted", replayListsUncommitted],
@@ -166,16 +164,6 @@ function passesUndoneDrop({ broker: { trace }, session, late }: Passing): boolea
       message === late.message &&
       trace.had(["crash"], at, Math.min(late.at, trace.settledAfter(at))),
   );
-}
-
-/** A shutdown publishes the will of a connection whose input still waits, and shards do not wait for each other. */
-function areWillsOfOneShutdown({
-  broker: { trace },
-  early: { message: early },
-  late: { message: late },
-}: Passing): boolean {
-  if (trace.shardsMax === 1 || trace.setup.settings.max_messages_per_second === undefined) return false;
-  return early.isWill && late.isWill && early.connection.end === "restart" && late.connection.end === "takeover";
 }
 
 /** A crash leaves both wills unpublished in the store, where each shard restores its own. */

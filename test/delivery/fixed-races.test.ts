@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { violationsOf } from "./check-history.ts";
 import type { Setup, Step } from "./history.ts";
 import { runHistory } from "./run-history.ts";
-import { connect, publish, repeat, settle, subscribe, subscriber, wait } from "./steps.ts";
+import { connect, pool, publish, repeat, settle, subscribe, subscriber, wait } from "./steps.ts";
 
 /** Runs 20 schedules, from the given schedule on. */
 async function checkSchedules(
@@ -154,5 +154,67 @@ test("a failing store swaps no messages of one topic when its last stored subscr
     wait,
     publish("t/0", { qos: 2 }),
     wait,
+  ]);
+});
+
+test("a crash gives no other member a bound QoS 2 job that has been sent", async () => {
+  const group = "$share/other/job/0";
+  const settings = { shared_subscription_mode: "HashTopicName" } as const;
+  await checkSchedules({ shards: 1, durable: true, settings }, [
+    connect("p"),
+    ...subscriber("w", "t/+", { receiveMaximum: 2, slow: true }),
+    { do: "subscribe", client: "w", filter: group, qos: 2 },
+    settle,
+    ...repeat(2, publish("t/0")),
+    publish("job/0", { qos: 2 }),
+    settle,
+    { do: "acknowledge", client: "w" },
+    { do: "await", text: "w < m2" },
+    { do: "crash" },
+    ...subscriber("b", group),
+  ]);
+});
+
+test("a shutdown right after a reconnect to another shard keeps the order of the two wills", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    ...subscriber("a", "#", { shard: 0 }),
+    connect("b", { shard: 1, will: { topic: "t/1", qos: 1 } }),
+    connect("b", { ...clean, shard: 0, will: { topic: "t/0", qos: 1 } }),
+    subscribe("b", "+/1"),
+    { do: "restart" },
+  ]);
+});
+
+test("a shutdown keeps the order of two wills while the old connection's input waits for a rate limit", async () => {
+  const will = { topic: "t/1", qos: 1 };
+  await checkSchedules({ shards: 2, durable: true, settings: { max_messages_per_second: 10 } }, [
+    ...subscriber("a", "t/1"),
+    connect("p", { will, expirySeconds: 0 }),
+    settle,
+    ...repeat(25, publish("t/0", { qos: 0 })),
+    connect("p", { ...clean, will, shard: 1 }),
+    run(20),
+    { do: "restart" },
+  ]);
+});
+
+test("former members with stored messages do not unsubscribe the next member of their group", async () => {
+  const leaveWithJobs = (client: string): Step[] => [
+    ...subscriber(client, pool, { receiveMaximum: 1, slow: true }),
+    subscribe(client, "t/+"),
+    ...repeat(3, publish("job/0")),
+    settle,
+    { do: "unsubscribe", client, filter: pool },
+    { do: "disconnect", client },
+    settle,
+  ];
+  await checkSchedules({ shards: 1, durable: true, settings: {} }, [
+    connect("p"),
+    ...leaveWithJobs("a"),
+    ...leaveWithJobs("c"),
+    publish("t/0"),
+    ...subscriber("b", pool),
+    wait,
+    publish("job/0"),
   ]);
 });

@@ -388,6 +388,9 @@ export class Shard {
     this.dispatcher.broadcasts.finish("all");
     this.sessions.stop();
     for (const connection of this.context.connections) {
+      // The earlier connections of this shard have been closed by now.
+      if (this.context.dependencies.connectionOrder.waits(connection))
+        this.sessions.wills.followLeftover(connection.clientId);
       closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
     }
   }

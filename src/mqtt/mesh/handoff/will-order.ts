@@ -71,6 +71,12 @@ export class WillOrder implements WillPeers {
     return publication.retain && this.#mesh.replication.unheardPublisherOf(publication.topic.name) === clientId;
   }
 
+  followsUnsettled({ clientId, claimedAt }: DueWill): boolean {
+    for (const clients of this.#remote.values())
+      if ((clients.get(clientId)?.timestamp ?? Infinity) < claimedAt) return true;
+    return false;
+  }
+
   settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void {
     this.afterSettling(() => {
       // A receipt that has timed out proves nothing, and the client's next message could take the inbox.

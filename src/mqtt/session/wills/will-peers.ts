@@ -20,6 +20,8 @@ export interface WillPeers {
   earlierChanges(will: DueWill): Promise<void> | null;
   /** Returns true if a later connection of the client is known to have published. */
   isOutdated(will: DueWill): boolean;
+  /** Returns true if another shard has an unsettled will of an earlier connection of the client. */
+  followsUnsettled(will: DueWill): boolean;
   /** Call when an announced will is published or discarded. Calls `then` once no message can overtake the will. */
   settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void;
   /** Calls `then` once no message from another shard can overtake the messages that this shard has published. */

@@ -77,6 +77,8 @@ export class WillPublisher {
   /** Wills that a retained replay or a backlog has held back, possibly until they have settled. */
   readonly postponed: WeakSet<Publication> = new WeakSet();
   #isStopping = false;
+  /** See {@link followLeftover}. */
+  readonly #behindLeftover = new Set<string>();
   #isRemoved: RemovedUserCheck | null = null;
   #check: WillCheck | null = null;
   readonly #runningChecks = new Set<Promise<void>>();
@@ -209,6 +211,11 @@ export class WillPublisher {
     for (const clientId of this.#pending.keys()) this.returned(clientId);
   }
 
+  /** Call at shutdown before closing a connection that follows the leftover input, and the will, of another shard. */
+  followLeftover(clientId: string): void {
+    this.#behindLeftover.add(clientId);
+  }
+
   /**
    * Waits for the wills that a rule in another thread is checking. Call before the journal closes. A will that takes
    * longer stays stored, and is checked at the next start. Returns null if there is nothing to wait for.
@@ -288,7 +295,7 @@ export class WillPublisher {
 
   /** A client may have died of a retained message on the topic of its will. */
   #sendInOrder(will: PendingWill): void {
-    if (this.#isStopping) return this.#send(will);
+    if (this.#isStopping) return this.#awaitsRestart(will) ? this.#store(will) : this.#send(will);
     const changes = will.peers?.earlierChanges(will) ?? null;
     // The client's previous will may still wait for such a change.
     const pending = this.#pendingOf(will.clientId);
@@ -300,6 +307,13 @@ export class WillPublisher {
     });
     will.ordered = check;
     return void this.#runningChecks.add(check);
+  }
+
+  /** The client's earlier will may stay in an inbox until the next start, which delivers it before the stored wills. */
+  #awaitsRestart(will: PendingWill): boolean {
+    const { log, canCommit } = this.#dependencies.journal;
+    if (log === null || !canCommit) return false;
+    return this.#behindLeftover.has(will.clientId) || will.peers?.followsUnsettled(will) === true;
   }
 
   #send(will: PendingWill): void {
