@@ -13,8 +13,3 @@ for (const [change, relation] of [
     assert.throws(() => checkedTimeouts({ ...timeouts, ...change }), relation);
   });
 }
-
-test("the timeouts are safe beside a node of 0.4.0, in both directions", () => {
-  for (const released of [{ confirmation: 950 }, { eviction: 1000 }, { pause: 250 }, { stall: 300 }])
-    assert.doesNotThrow(() => checkedTimeouts({ ...timeouts, ...released }));
-});

@@ -133,7 +133,7 @@ test("a client that was accepted while the user's node was silent is disconnecte
   assert.deepEqual(watcher.words(), ["offline qos0"]);
 });
 
-test("a session stays with its user when it is claimed with the records of 0.4.0", async () => {
+test("a session stays with its user when it is claimed from a node of 0.8.0", async () => {
   using folder = testFolder();
   await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
   const state = new LinkState();

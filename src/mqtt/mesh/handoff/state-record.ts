@@ -94,7 +94,7 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
     if (state.stored !== null) writeName(writer, message);
     if (message.publication !== null) writeMessage(writer, message.publication, now);
   }
-  // Between nodes, the state ends an inbox entry. Akasa 0.4.0 stops here, and 0.5.0 after a number for each message.
+  // Akasa 0.8.0 expects an unused number for each message.
   for (let count = 0; count < state.messages.length; count++) writer.number(0);
   writer.word(state.willKeys?.length ?? 0);
   for (const key of state.willKeys ?? []) writer.text(key);
@@ -115,6 +115,7 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const nextPacketId = reader.short();
   const stored = reader.byte() === 0 ? null : readStored(reader);
   const saved = list(reader, () => readSaved(reader, messages, { now, isNamed: stored !== null }));
+  // A stored inbox entry of 0.4.0 ends here, and an entry of 0.5.0 after the numbers.
   for (let count = 0; count < saved.length && !reader.done; count++) reader.number();
   const willKeys = reader.done ? [] : list(reader, () => reader.text());
   const head = {
@@ -128,7 +129,7 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   return { ...head, will, received, subscriptions, records, options, nextPacketId, stored, messages: saved };
 }
 
-/** Records travel in the list of subscriptions, which is where older nodes expect them. */
+/** Records travel in the list of subscriptions, which is where Akasa 0.8.0 and stored inbox entries have them. */
 function subscriptionOf(record: StateRecord): SavedSubscription {
   const options = { qos: 1, noLocal: false, retainAsPublished: true, retainHandling: 2 } as const;
   return { filter: filterOfRecord(record) as TopicFilter, shareName: null, options, identifier: 0 };

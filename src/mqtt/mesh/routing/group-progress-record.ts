@@ -8,7 +8,7 @@ const arrivalFlag = 0x80;
 /**
  * Writes a shared-group message's routing state: kind(1), rounds(1), position(4), count(1) and list of shards tried.
  * For a moved message, the list ends with the sender. With `arrivalFlag` in rounds, the low 39 bits of an arrival
- * number replace rounds and position. 0.4.0 ignores the rounds of a moved message, and accepts any position.
+ * number replace rounds and position.
  */
 export function writeGroupProgress(writer: BatchWriter, progress: GroupProgress): void {
   writer.byte(kinds.indexOf(progress.kind));

@@ -22,6 +22,6 @@ export function isVouchedFor(local: LocalDocument, reports: readonly NodeReport[
   if (copies.every(isEqual)) return true;
   // A join adapts the paths in a flow, and a flow that another node lacks too is only drift.
   if (file.isFlow === true) return !isBlank || copies.length < reports.length;
-  // One blank peer proves nothing: 0.4.0 lets a replaced node join without its files.
+  // One blank peer proves nothing: the stored report of a replaced node of 0.4.0 can lack its files.
   return !isBlank && copies.some(isEqual);
 }

@@ -23,7 +23,6 @@ const headPrefix = Prefix.configHead;
 const reportPrefix = `${indexPrefix}report/`;
 const settingsPrefix = `${indexPrefix}settings/`;
 const rankPrefix = `${indexPrefix}rank/`;
-/** Not a field of the head, because a commit by 0.4.0 would drop it. */
 const importPrefix = `${indexPrefix}import/`;
 /** `<document> <segment> <number>`, with the document ID URL-encoded. */
 const partPrefix = "akasa/config-part/";

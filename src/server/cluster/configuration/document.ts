@@ -138,7 +138,7 @@ export interface FileReport {
   readonly problem?: string;
   /** True if the problem is that the file is read-only. */
   readonly isReadOnly?: boolean;
-  /** True for a managed file. 0.4.0 never reports it. */
+  /** True for a managed file. The stored reports of 0.4.0 never have it. */
   readonly isManaged?: boolean;
   /** True if the file is blank, and a node of the new cluster may yet bring its content. */
   readonly abstains?: boolean;

@@ -4,7 +4,7 @@ import type { FileReport, Head, NodeReport, SettingsReport } from "./document.ts
 
 const absent: FileReport = { version: 0, digest: "" };
 
-/** A node that does not configure these files admits no account with them. 0.4.0 does not report the CAs. */
+/** A node that does not configure these files admits no account with them. */
 const optionalDocuments: ReadonlySet<string> = new Set(["api-keys", "dashboard-users", "ca/devices", "ca/server"]);
 
 /** A node omits a document that it has no file for, or reports its latest version as failed without a problem. */

@@ -61,9 +61,6 @@ const requestPollMilliseconds = 200;
 /** The digests are computed at most once in this time, although each replicated change sends a report. */
 const compareMilliseconds = 900;
 
-/** Follows the version in a report. 0.7.0 computes other digests. */
-const digestScheme = "by content";
-
 /**
  * The replicated configuration of a cluster node. The methods that change a file return the nodes that have not applied
  * the change, and throw AkasaError `broker_unreachable`, `usage` or `file_unwritable`.
@@ -182,7 +179,7 @@ export class NodeConfiguration {
     }
     const floatingAddress = host.config.cluster?.floating_address ?? undefined;
     return {
-      version: `${packageVersion()} ${digestScheme}`,
+      version: packageVersion(),
       digests: this.#compared.digests,
       floatingAddress,
       local: host.config.cluster?.local_settings,

@@ -39,7 +39,7 @@ interface UpgradedNode {
   /** The minor versions of the member, and of the cluster as the member knows it. */
   readonly server: number;
   readonly cluster: number | null;
-  readonly installed: readonly string[] | undefined;
+  readonly installed: readonly string[];
   /** The full version of the running member. */
   readonly running: string | null;
 }
@@ -117,7 +117,7 @@ async function readNodes({ client, cluster, clock }: Upgrade): Promise<readonly 
     if (entry === undefined || version.kind !== "member") throw new Error(`${name} is not running`);
     if (version.isMigrating === true) throw new Error(`the etcd member of ${name} is migrating its data`);
     const running = members.find(({ url }) => url === memberOf(cluster, name).client)?.version ?? null;
-    return { ...version, name, running, installed: entry.etcdVersions };
+    return { ...version, name, running, installed: entry.etcdVersions ?? [] };
   });
   return await Promise.all(nodes);
 }
@@ -153,7 +153,6 @@ export function checkInstalled(
   const refusal = (reason: string): AkasaError => new AkasaError("usage", `nothing was changed: ${name} ${reason}`);
   if (server > target) throw refusal(`runs etcd 3.${server}, and etcd cannot be downgraded`);
   if (server === target) return;
-  if (installed === undefined) throw refusal("runs an earlier release; upgrade Akasa on all nodes first");
   for (let minor = server; minor <= target; minor++) {
     const needed = minor < target ? oldestPatchOf(minor) : `3.${minor}`;
     if (installed.some((version) => minorOf(version) === minor && compareVersions(version, needed) >= 0)) continue;

@@ -71,9 +71,9 @@ export interface Progress {
   readonly behind: number;
   /** Number of connected clients. */
   readonly clients: number;
-  /** Whether the machine has the floating address. Absent if that is unknown, as with 0.5.0. */
+  /** Whether the machine has the floating address. Absent if that is unknown. */
   readonly hasFloatingAddress?: boolean | undefined;
-  /** Whether keepalived checks the node. Absent if that is unknown, as with 0.6.0. */
+  /** Whether keepalived checks the node. Absent if that is unknown. */
   readonly isProbed?: boolean | undefined;
   /** True if the node was added but has not started yet. It will copy a snapshot, so it does not block compaction. */
   readonly isNew?: boolean;

@@ -25,7 +25,7 @@ export interface NodeInfo {
   readonly newestFormat?: number;
   /** The log versions that the node supports. Default: version 1. */
   readonly logVersions?: VersionRange;
-  /** The etcd versions that were installed when the node started. Earlier releases do not report them. */
+  /** The etcd versions that were installed when the node started. Absent until the node joins. */
   readonly etcdVersions?: readonly string[];
 }
 

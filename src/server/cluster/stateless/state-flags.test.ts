@@ -14,7 +14,7 @@ for (const [state, flags] of [
   ["failing", { failing: true, refuses: true }],
   ["failing_full", { failing: true, refuses: true, outOfRoom: true }],
 ] as const) {
-  it(`exchanges the state ${state} in the format of older nodes`, () => {
+  it(`exchanges the state ${state} in the format of 0.8.0`, () => {
     assert.deepEqual(encodeState({ ...sizes, state }), { ...sizes, ...none, ...flags });
     assert.deepEqual(decodeState({ ...sizes, ...none, ...flags }), { ...sizes, state });
   });

@@ -1,4 +1,4 @@
-// Between nodes, a store's state is encoded as four flags, which nodes of every release understand.
+// Between nodes, a store's state is encoded as four flags, as Akasa 0.8.0 expects them.
 import { type FromStore, isDeleteOnly, isFailing, type StoreState } from "../../../storage/store/mod.ts";
 
 /** The message in which a store reports its state to a shard. */
@@ -9,8 +9,7 @@ export interface StateFlags extends Omit<StateReport, "state"> {
   readonly failing: boolean;
   readonly refuses: boolean;
   readonly outOfRoom: boolean;
-  /** Absent in the messages of older nodes. */
-  readonly isAlmostFull?: boolean;
+  readonly isAlmostFull: boolean;
 }
 
 /** Encodes a report for another node. */
@@ -26,7 +25,7 @@ export function encodeState({ state, ...sizes }: StateReport): StateFlags {
 
 /** Decodes a report from another node. */
 export function decodeState({ failing, refuses, outOfRoom, isAlmostFull, ...sizes }: StateFlags): StateReport {
-  let state: StoreState = isAlmostFull === true ? "almost_full" : "open";
+  let state: StoreState = isAlmostFull ? "almost_full" : "open";
   if (failing) state = outOfRoom ? "failing_full" : "failing";
   else if (refuses) state = outOfRoom ? "full" : "degraded";
   return { ...sizes, state };
