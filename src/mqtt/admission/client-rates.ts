@@ -1,4 +1,5 @@
 // The rate limit usage of single clients. It outlives their connections, so that reconnecting gains nothing.
+import { LRUCache } from "lru-cache";
 import { tenantOf } from "../../foundation/protocol/mod.ts";
 import { Share } from "./fair-bucket.ts";
 import { noRates, packRates, Rate, RateBuckets, rateNames, type Rates, unpackRates } from "./rates.ts";
@@ -96,7 +97,8 @@ const sweepMilliseconds = 1000;
 /** The meters of a shard's rate-limited clients, and of disconnected clients until their debts are repaid. */
 export class ClientMeters {
   readonly #connected = new Map<string, ClientMeter>();
-  readonly #departed = new Map<string, ClientMeter>();
+  /** Bounded by `maxSize`, because `max` would allocate all of its slots at the start. */
+  readonly #departed = new LRUCache<string, ClientMeter>({ maxSize: departedMax, sizeCalculation: () => 1 });
   readonly #onDeparted: (clientId: string, packed: string) => void;
   #nextSweep = 0;
 
@@ -120,30 +122,28 @@ export class ClientMeters {
     if (packed !== null) this.#onDeparted(meter.clientId, packed);
     if (--meter.connections > 0) return;
     this.#connected.delete(meter.clientId);
-    if (!meter.isRepaid(now)) this.#remember(meter);
+    if (!meter.isRepaid(now)) this.#departed.set(meter.clientId, meter);
   }
 
   /** Records the debts of a client that has disconnected from another shard. */
   adopt(clientId: string, packed: string, now: number): void {
     const meter = this.#connected.get(clientId) ?? this.#departed.get(clientId) ?? new ClientMeter(clientId, now);
     meter.adopt(packed, now);
-    if (meter.connections === 0) this.#remember(meter);
+    if (meter.connections === 0) this.#departed.set(meter.clientId, meter);
   }
 
   /** Forgets the debts of a deleted tenant's clients. */
   forgetTenant(tenant: string): void {
-    for (const clientId of this.#departed.keys()) if (tenantOf(clientId) === tenant) this.#departed.delete(clientId);
+    for (const clientId of Array.from(this.#departed.keys()))
+      if (tenantOf(clientId) === tenant) this.#departed.delete(clientId);
   }
 
   /** Forgets the disconnected clients whose debts are repaid. Called on every tick. */
   sweep(now: number): void {
     if (now < this.#nextSweep) return;
     this.#nextSweep = now + sweepMilliseconds;
-    for (const [clientId, meter] of this.#departed) if (meter.isRepaid(now)) this.#departed.delete(clientId);
-  }
-
-  #remember(meter: ClientMeter): void {
-    this.#departed.set(meter.clientId, meter);
-    if (this.#departed.size > departedMax) this.#departed.delete(this.#departed.keys().next().value as string);
+    // A deletion would disturb the cache's iterator.
+    const repaid = Array.from(this.#departed.values().filter((meter) => meter.isRepaid(now)));
+    for (const { clientId } of repaid) this.#departed.delete(clientId);
   }
 }

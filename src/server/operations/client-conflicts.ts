@@ -1,4 +1,5 @@
 // Detects devices that share a client identifier and disconnect each other.
+import { LRUCache } from "lru-cache";
 import { hostOf, type Loop, type WheelEntry } from "../../foundation/base/mod.ts";
 import type { Takeover } from "../../mqtt/connection/mod.ts";
 import { clientFields } from "../../foundation/protocol/mod.ts";
@@ -60,9 +61,9 @@ export class ClientConflicts implements WheelEntry {
   wheelPrevious: WheelEntry | null = null;
   wheelSlot = -1;
   wheelDue = -1;
-  /** Both maps are ordered by expiry. They are separate, so that a fleet that reconnects does not evict conflicts. */
-  readonly #suspects = new Map<string, History>();
-  readonly #conflicts = new Map<string, History>();
+  /** Both are ordered by expiry. They are separate, so that a fleet that reconnects does not evict conflicts. */
+  readonly #suspects = new LRUCache<string, History>({ max: suspectsMax });
+  readonly #conflicts = new LRUCache<string, History>({ max: conflictsMax });
   readonly #loop: Pick<Loop, "now" | "wheel">;
   readonly #statistics: Statistics;
 
@@ -83,20 +84,22 @@ export class ClientConflicts implements WheelEntry {
       const firstAt = Math.min(earlier?.firstAt ?? Infinity, takenOverAt);
       const isConfirmed = this.#conflicts.delete(clientId) || isConflict(recent);
       this.#suspects.delete(clientId);
-      const [histories, max] = isConfirmed ? [this.#conflicts, conflictsMax] : [this.#suspects, suspectsMax];
+      const histories = isConfirmed ? this.#conflicts : this.#suspects;
       histories.set(clientId, { recent, takeovers: (earlier?.takeovers ?? 0) + 1, firstAt, expiresAt });
-      if (histories.size > max) histories.delete(histories.keys().next().value as string);
     }
     this.onWheel();
   }
 
   list({ tenant }: TenantArgs): readonly ClientConflict[] {
-    return [...this.#conflicts].filter(([key]) => isSelected(tenant, key)).map(([key, each]) => conflictOf(key, each));
+    return [...this.#conflicts]
+      .toReversed()
+      .filter(([key]) => isSelected(tenant, key))
+      .map(([key, each]) => conflictOf(key, each));
   }
 
   forgetTenant(tenant: string): void {
     for (const histories of [this.#suspects, this.#conflicts]) {
-      for (const key of histories.keys()) if (isSelected(tenant, key)) histories.delete(key);
+      for (const key of Array.from(histories.keys())) if (isSelected(tenant, key)) histories.delete(key);
     }
     this.onWheel();
   }
@@ -105,19 +108,21 @@ export class ClientConflicts implements WheelEntry {
   onWheel(): void {
     this.#expire();
     this.#statistics.clientIdConflicts = this.#conflicts.size;
-    const [oldest] = this.#conflicts.values();
+    const oldest = oldestIn(this.#conflicts);
     if (oldest !== undefined) this.#loop.wheel.schedule(this, oldest.expiresAt);
   }
 
   #expire(): void {
     const now = this.#loop.now();
     for (const histories of [this.#suspects, this.#conflicts]) {
-      for (const [key, { expiresAt }] of histories) {
-        if (expiresAt > now) break;
-        histories.delete(key);
-      }
+      while ((oldestIn(histories)?.expiresAt ?? Infinity) <= now) histories.pop();
     }
   }
+}
+
+function oldestIn(histories: LRUCache<string, History>): History | undefined {
+  const [key] = histories.rkeys();
+  return key === undefined ? undefined : histories.peek(key);
 }
 
 function conflictOf(key: string, { recent, takeovers, firstAt }: History): ClientConflict {

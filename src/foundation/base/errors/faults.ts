@@ -1,6 +1,7 @@
 // A fault is a logged error that lasts, such as a file that failed to reload. Faults are collected by the logger,
 // because every component that can fail has a logger, including those that hooks open.
 
+import { LRUCache } from "lru-cache";
 import type { LogFields, Logger } from "../logging/log.ts";
 
 /** A lasting error. */
@@ -45,7 +46,7 @@ export class FaultLogger implements Logger {
   readonly #target: Logger;
   readonly #faults = new Map<object, readonly Fault[]>();
   /** By kind and key, oldest first. */
-  readonly #refusals = new Map<Fault["kind"], Map<string, { readonly fault: Fault; readonly at: number }>>();
+  readonly #refusals = new Map<Fault["kind"], LRUCache<string, { readonly fault: Fault; readonly at: number }>>();
   readonly #onChange: (faults: readonly Fault[]) => void;
 
   /** @param onChange receives all faults after a report, for example to pass them to another thread */
@@ -68,11 +69,9 @@ export class FaultLogger implements Logger {
    */
   static noteRefusal(logger: Logger, key: string, fault: Fault, now: number): void {
     if (!(logger instanceof FaultLogger)) return;
-    const ofKind = logger.#refusals.get(fault.kind) ?? new Map<string, { fault: Fault; at: number }>();
+    const ofKind = logger.#refusals.get(fault.kind) ?? new LRUCache({ max: refusalsPerKindMax });
     logger.#refusals.set(fault.kind, ofKind);
-    ofKind.delete(key);
     ofKind.set(key, { fault, at: now });
-    if (ofKind.size > refusalsPerKindMax) ofKind.delete(ofKind.keys().next().value as string);
   }
 
   /** Ends a refusal early, because the client has been admitted. */
@@ -83,7 +82,7 @@ export class FaultLogger implements Logger {
   /** The refusals that are recent at this monotonic time. */
   refusals(now: number): Fault[] {
     return [...this.#refusals.values()]
-      .flatMap((ofKind) => [...ofKind.values()])
+      .flatMap((ofKind) => [...ofKind.values()].toReversed())
       .flatMap(({ fault, at }) => (now - at < refusalMilliseconds ? fault : []));
   }
 

@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import { type ClaimedNames, type Denial, hostOf } from "../../../foundation/base/mod.ts";
 
 /** Repeated connection attempts of one client that the broker refused for the same reason. */
@@ -37,8 +38,7 @@ export function refusalKeyOf(refused: Omit<RefusedClient, "attempts" | "firstAt"
 
 /** The clients that this shard has refused most recently. A client that retries takes one entry. */
 export class RefusedClients {
-  /** Ordered by the last attempt. */
-  readonly #entries = new Map<string, RefusedClient>();
+  readonly #entries = new LRUCache<string, RefusedClient>({ max: entriesMax });
   readonly #wallTime: () => number;
 
   constructor(wallTime: () => number) {
@@ -62,19 +62,17 @@ export class RefusedClients {
     const lastAt = Math.floor(this.#wallTime());
     const earlier = this.#entries.get(key);
     const { attempts = 0, firstAt = lastAt } = earlier !== undefined && isRecent(earlier, lastAt) ? earlier : {};
-    this.#entries.delete(key);
     this.#entries.set(key, { ...refused, attempts: attempts + 1, firstAt, lastAt });
-    if (this.#entries.size > entriesMax) this.#entries.delete(this.#entries.keys().next().value as string);
   }
 
   forgetTenant(tenant: string): void {
-    for (const [key, refused] of this.#entries) if (refused.tenant === tenant) this.#entries.delete(key);
+    for (const [key, refused] of Array.from(this.#entries)) if (refused.tenant === tenant) this.#entries.delete(key);
   }
 
   /** Returns the refusals of the last hour, newest first. */
   list(): RefusedClient[] {
     const now = this.#wallTime();
-    return [...this.#entries.values()].filter((refused) => isRecent(refused, now)).toReversed();
+    return [...this.#entries.values()].filter((refused) => isRecent(refused, now));
   }
 }
 
