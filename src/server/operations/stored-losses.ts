@@ -38,7 +38,7 @@ export class StoredLosses {
 
   /**
    * Makes the records equal to these losses. Call {@link restore} first.
-   * @param changes `entries` only adds and deletes records, and leaves their counts
+   * @param changes `entries` writes nothing unless a record is added or deleted
    */
   save(losses: readonly Loss[], changes: "entries" | "all"): void {
     const { retained, journal } = this.#shard.context.dependencies;
@@ -50,11 +50,10 @@ export class StoredLosses {
       else if (!current.has(name)) texts.set(name, "");
     }
     for (const [name, loss] of current) {
-      if (changes === "entries" && retained.records.has(name)) continue;
       const text = JSON.stringify(loss);
       if (text !== retained.records.get(name)) texts.set(name, text);
     }
-    if (texts.size === 0) return;
+    if (![...texts].some(([name, text]) => changes === "all" || text === "" || !retained.records.has(name))) return;
     void this.#shard.act(null, () => {
       journal.begin();
       for (const [name, text] of texts) {
