@@ -25,12 +25,21 @@ function forwardedOf(properties: Readonly<Properties>): Properties {
  */
 export function encodeForwardedProperties(properties: Readonly<Properties>): Buffer {
   if (properties === noProperties) return noBytes;
+  return encoded(properties, "allocUnsafeSlow");
+}
+
+/** Like {@link encodeForwardedProperties}, but faster, for bytes that are not kept: they share Node's buffer pool. */
+export function transientForwardedProperties(properties: Readonly<Properties>): Buffer {
+  return encoded(properties, "allocUnsafe");
+}
+
+function encoded(properties: Readonly<Properties>, allocation: "allocUnsafe" | "allocUnsafeSlow"): Buffer {
   // The interval is encoded later, when an error would hit a commit or a subscriber instead of the caller.
   if ((properties.messageExpiryInterval ?? 0) > 0xffff_ffff)
     throw new TypeError("messageExpiryInterval must be at most 4294967295 seconds");
   const forwarded = forwardedOf(properties);
   const size = propertyListSize(forwarded);
-  const bytes = Buffer.allocUnsafeSlow(size);
+  const bytes = Buffer[allocation](size);
   encodePropertyList(bytes, 0, forwarded);
   return bytes;
 }

@@ -16,7 +16,11 @@ export { connackSize, connectCodes } from "./connack.ts";
 export { decodeConnect, sniffVersion } from "./connect.ts";
 export { decodeDisconnect } from "./disconnect.ts";
 export { checkFlags } from "./fixed-header.ts";
-export { decodeForwardedProperties, encodeForwardedProperties } from "./forwarded-properties.ts";
+export {
+  decodeForwardedProperties,
+  encodeForwardedProperties,
+  transientForwardedProperties,
+} from "./forwarded-properties.ts";
 export {
   parseFrames,
   type FrameTarget,
@@ -38,6 +42,7 @@ export {
   PublishHead,
   publishSize,
 } from "./publish.ts";
+export { publishParts } from "./publish-packet.ts";
 export { decodeSubscribe } from "./subscribe.ts";
 export { checkText } from "./text.ts";
 export { type Answer, trimProperties } from "./trim-properties.ts";

@@ -9,7 +9,7 @@ import {
   topicName,
 } from "../protocol/mod.ts";
 import type { Sender } from "./fixed-header.ts";
-import { encodeForwardedProperties } from "./forwarded-properties.ts";
+import { transientForwardedProperties } from "./forwarded-properties.ts";
 import { decodeProperties } from "./properties.ts";
 import { decodePublish, decodePublishStart, type PublishBody, PublishFrame, PublishHead } from "./publish.ts";
 import { copyOf, Reader } from "./reader.ts";
@@ -82,7 +82,7 @@ export function publishParts(packet: PublishPacket, version: ProtocolVersion): [
 
 /** Builds a message body from values: the forwarded properties, followed by the payload. */
 export function publishBody(properties: Readonly<Properties>, payload: Uint8Array): PublishBody {
-  const forwarded = encodeForwardedProperties(properties);
+  const forwarded = transientForwardedProperties(properties);
   return {
     bytes: forwarded.length === 0 ? bufferOf(payload) : Buffer.concat([forwarded, payload]),
     propertiesStart: 0,

@@ -1,5 +1,5 @@
 import type { IPublishPacket } from "mqtt";
-import { encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
+import { transientForwardedProperties } from "../../../foundation/codec/mod.ts";
 import { isTopicName, type Properties, topicName } from "../../../foundation/protocol/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { transientPublication } from "../batch.ts";
@@ -11,7 +11,7 @@ export function incomingPublication(packet: IPublishPacket, publisherId: string)
   return transientPublication({
     topic: { name: topicName(topic), bytes: Buffer.from(topic) },
     payload: typeof payload === "string" ? Buffer.from(payload) : payload,
-    properties: encodeForwardedProperties(propertiesOf(properties)),
+    properties: transientForwardedProperties(propertiesOf(properties)),
     qos,
     retain,
     messageExpiryInterval: properties.messageExpiryInterval ?? -1,

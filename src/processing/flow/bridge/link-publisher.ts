@@ -1,7 +1,7 @@
 // Sends the PUBLISH packets of one connection. The library copies each packet for a retransmission that a flow never
 // uses, which costs more than the rest of a bridge. The library is therefore used only for the handshake of QoS 2.
 import type { IClientPublishOptions, MqttClient, Packet } from "mqtt";
-import { packetSize, writePacket } from "../../../foundation/codec/mod.ts";
+import { encodePublish, publishParts, publishSize } from "../../../foundation/codec/mod.ts";
 import type { Properties, ProtocolVersion, Qos } from "../../../foundation/protocol/mod.ts";
 
 /** A PUBLISH that is ready to send. */
@@ -59,12 +59,13 @@ export class LinkPublisher {
     if (qos === 2) return this.#publishWithLibrary(outgoing, onResponse);
     const packetId = qos === 0 ? 0 : (ids.allocate() as number);
     const packet = { type: "publish", topic, payload, qos, retain, dup: false, packetId, properties } as const;
-    const size = packetSize(packet, this.#version);
+    const [head, body] = publishParts(packet, this.#version);
+    const size = publishSize(head, body);
     if (this.#end + size > this.#chunk.length) {
       this.#write();
       [this.#chunk, this.#start, this.#end] = [Buffer.allocUnsafeSlow(Math.max(size, chunkBytes)), 0, 0];
     }
-    this.#end = writePacket(this.#chunk, this.#end, packet, this.#version);
+    this.#end = encodePublish(this.#chunk, this.#end, head, body);
     const unconfirmed = (this.#unconfirmed ??= this.#writeLater());
     if (qos === 0) unconfirmed.push(onResponse);
     else this.#inflight.set(packetId, onResponse);

@@ -110,6 +110,7 @@ export class RemoteSubscriptions {
 
   /** True if more than one subscription matches the topic. */
   overlapAt(topic: string): boolean {
+    if (this.#subscriptions.length + this.#removed.size < 2) return false;
     const filters = [...this.#subscriptions.map(({ filter }) => filter), ...this.#removed];
     return filters.filter((filter) => remoteFilterMatches(filter, topic)).length > 1;
   }

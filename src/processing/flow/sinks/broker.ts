@@ -1,5 +1,5 @@
 import { isTenantName, systemClock, withSummary } from "../../../foundation/base/mod.ts";
-import { decodeForwardedProperties, encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
+import { decodeForwardedProperties, transientForwardedProperties } from "../../../foundation/codec/mod.ts";
 import { isTopicName, localName, type Qos, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { payloadOf } from "../../rules/mod.ts";
 import type { Publication, PublicationTopic } from "../../../storage/store/mod.ts";
@@ -203,7 +203,7 @@ class BrokerDriver implements Driver {
     return transientPublication({
       topic,
       payload: values["payload"] === undefined ? message.payload : Buffer.from(payloadOf(values["payload"])),
-      properties: encodeForwardedProperties(properties),
+      properties: transientForwardedProperties(properties),
       qos: qos ?? message.qos,
       retain,
       messageExpiryInterval: message.secondsLeft(systemClock.wallTime()),

@@ -1,6 +1,6 @@
 // Publishes the rows of a flow to another MQTT broker, and decides which of them count as written.
 import { assert, systemClock, withSummary } from "../../../foundation/base/mod.ts";
-import { decodeForwardedProperties, encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
+import { decodeForwardedProperties, transientForwardedProperties } from "../../../foundation/codec/mod.ts";
 import { isTopicName, localName, type Qos, ReasonCode } from "../../../foundation/protocol/mod.ts";
 import { payloadOf } from "../../rules/mod.ts";
 import type { Outgoing, Response } from "../bridge/link-publisher.ts";
@@ -272,7 +272,7 @@ export class MqttDriver implements Driver {
     const payload = values["payload"] === undefined ? message.payload : Buffer.from(payloadOf(values["payload"]));
     const { maximumPacketSize, retainAvailable = true } = this.#link.client.serverProperties ?? {};
     if (maximumPacketSize !== undefined) {
-      const head = headBytesMax + Buffer.byteLength(topic) + encodeForwardedProperties(properties).length;
+      const head = headBytesMax + Buffer.byteLength(topic) + transientForwardedProperties(properties).length;
       // [MQTT-3.2.2-15] The broker would disconnect on every attempt.
       if (head + payload.length > maximumPacketSize) {
         return { kind: "rejected", reason: `larger than the ${maximumPacketSize} bytes that the broker accepts` };

@@ -305,7 +305,7 @@ export class FlowWriter {
       if (rows !== sent && !this.held.isEmpty) rows = rows.filter((row) => !outcome.hold(row));
       if (rows.length === 0) return;
       const some = rows !== sent && rows.length > this.#rowsMax ? rows.slice(0, this.#rowsMax) : rows;
-      const result = await this.#try(some);
+      const result = await this.#try(some, rows === sent ? undefined : this.#beginWork);
       if (result instanceof RowError) {
         await this.#writeHalves(some, result, outcome);
         rows = rows.slice(some.length);
@@ -345,8 +345,9 @@ export class FlowWriter {
   /**
    * Makes one write attempt. Returns the progress, after a backoff if the attempt failed. Returns a RowError if the
    * sink rejected the data and wrote nothing.
+   * @param beginWork absent if the driver has already encoded the rows, because a mark costs two system calls
    */
-  async #try(rows: readonly Row[]): Promise<Progress | RowError> {
+  async #try(rows: readonly Row[], beginWork: BeginWork | undefined): Promise<Progress | RowError> {
     const { clock, timeoutMilliseconds } = this.#options;
     this.#closing.signal.throwIfAborted();
     const begin = clock.now();
@@ -355,7 +356,7 @@ export class FlowWriter {
     try {
       const refusals = await this.#withTimeout(async (signal) => {
         const driver = this.#driver ?? (await this.#open(signal));
-        const endWork = this.#beginWork?.();
+        const endWork = beginWork?.();
         try {
           attempt.writing = driver.write(rows, signal);
         } finally {

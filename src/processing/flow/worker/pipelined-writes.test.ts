@@ -14,6 +14,8 @@ import { FlowWriter } from "./flow-writer.ts";
 class DistantBroker implements AsyncDisposable {
   received = "";
   inflightMax = 0;
+  /** How often a batch was marked as being worked on. */
+  marks = 0;
   /** Null: the server holds its acknowledgements back. */
   #codeOf: ((payload: string) => number) | null = () => 0;
   readonly #unanswered: { readonly socket: Socket; readonly id: Buffer; readonly payload: string }[] = [];
@@ -33,6 +35,10 @@ class DistantBroker implements AsyncDisposable {
     broker.#writer = new FlowWriter({
       steps: new FlowSteps([], expressionsOf("mqtt", settings.target)),
       open: (signal) => openDriver("mqtt", { ...settings, flow: "test", signal }),
+      workOn: () => () => {
+        broker.marks++;
+        return () => {};
+      },
       timeoutMilliseconds: 1e9,
       clock,
       onUpdate: (update) => void (update.state !== "running" && clock.advance(update.nextTryMilliseconds)),
@@ -101,6 +107,16 @@ describe("the batches for another broker", () => {
     await broker.receives("abcde");
     broker.respond();
     assert.deepEqual([(await results).map(({ written }) => written), broker.received], [[2, 1, 2], "abcde"]);
+  });
+
+  it("are marked only for their steps and their encoding, and take no buffer per message", async (t) => {
+    await using broker = await DistantBroker.start();
+    broker.respond();
+    const marks = broker.marks;
+    const results = broker.write("abcdefghij klmnopqrst");
+    const allocations = t.mock.method(Buffer, "allocUnsafeSlow");
+    await results;
+    assert.deepEqual([broker.marks - marks, allocations.mock.callCount()], [4, 0]);
   });
 
   it("share the Receive Maximum", async () => {
