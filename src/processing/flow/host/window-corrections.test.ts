@@ -446,22 +446,23 @@ describe("an edit of key", () => {
       { select: { reading: "payload", ...fields } },
       { window: { seconds: 60, key, value: "reading" } },
     ];
-    const before = stepsWith({ device: "topic" }, "device");
 
-    it("makes dead letters of the period's further readings, which complete it once the variable is back", async () => {
-      await using setup = new WindowedFlow(before);
-      await setup.send([1, 2]);
-      setup.edit(stepsWith({}, "[topic]"));
-      await setup.send([3, 61]);
-      await setup.wait(70);
-      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2 61", 1]);
-      await setup.edit(stepsWith({ device: "topic" }, "[topic]")).retryDeadLetters(1);
-      await setup.wait(70);
-      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2,3 61", 0]);
-    });
+    for (const key of ["device", "payload.device"]) {
+      it(`makes dead letters of the period's further readings, until ${key} is back`, async () => {
+        await using setup = new WindowedFlow(stepsWith({ device: "topic" }, key));
+        await setup.send([1, 2]);
+        setup.edit(stepsWith({}, "[topic]"));
+        await setup.send([3, 61]);
+        await setup.wait(70);
+        assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2 61", 1]);
+        await setup.edit(stepsWith({ device: "topic" }, "[topic]")).retryDeadLetters(1);
+        await setup.wait(70);
+        assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2,3 61", 0]);
+      });
+    }
 
     it("continues if the keys stay the same", async () => {
-      await using setup = new WindowedFlow(before);
+      await using setup = new WindowedFlow(stepsWith({ device: "topic" }, "device"));
       await setup.send([1], "b");
       await setup.send([61]);
       setup.edit(stepsWith({ name: "topic" }, "name"));

@@ -131,7 +131,7 @@ export class StepCompiler {
       this.#keep("at");
       return { place, kind: "time", from, reader };
     }
-    if (step.window !== undefined) return this.#windowStep(`${path}.window`, step.window);
+    if (step.window !== undefined) return this.#windowStep(`${path}.window`, step.window, earlier);
     if (step.silence !== undefined) return this.#silenceStep(`${path}.silence`, step.silence);
     if (step.model !== undefined) return this.#modelStep(step, earlier);
     if (step.select !== undefined) return this.#selectStep(`${path}.select`, step.select);
@@ -152,7 +152,7 @@ export class StepCompiler {
     return Object.entries(texts).map(([name, text]) => [name, this.#compile(`${place}.${shownName(name)}`, text)]);
   }
 
-  #windowStep(place: string, definition: WindowDefinition): Step | Step[] {
+  #windowStep(place: string, definition: WindowDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
     const scope = this.#expressions;
     const window = new WindowStep(definition, {
       table: this.windows,
@@ -160,7 +160,7 @@ export class StepCompiler {
       followsDevice: this.#kept.includes("at"),
       position: this.#position + 1,
       compile: (key, text) => this.#compile(`${place}.${key}`, text),
-      compileEarlier: (text) => scope.compile(text),
+      compileEarlier: (text) => checkedSelection(scope.compile(text), earlier),
       replacesRows: () => this.#replacesRows,
       located: (run) => located(place, run),
     });
@@ -264,6 +264,19 @@ function located<Result>(place: string, run: () => Result): Result {
 function checkedList(place: string, list: Expression): Expression {
   if (/^(?:dyn|list|map|optional)/.test(list.type)) return list;
   throw new TypeError(`${place}: expected an expression that returns a list or a map, got ${list.type}`);
+}
+
+/** @throws TypeError if the payload comes from a `select` step that lacks a field which the expression reads */
+function checkedSelection(expression: Expression, earlier: readonly StepDefinition[]): Expression {
+  const selected = earlier.findLast(replacesPayload)?.select;
+  for (const { op, args } of nodesOf(expression.syntax))
+    if ((op === "." || op === ".?") && args[0].args === "payload" && selected && !Object.hasOwn(selected, args[1]))
+      throw new TypeError(`the select step has no field ${args[1]}`);
+  return expression;
+}
+
+function replacesPayload({ select, decode, module, wasm, silence, window }: StepDefinition): boolean {
+  return (select ?? decode ?? module ?? wasm ?? silence ?? window?.seconds) !== undefined;
 }
 
 /** @param payload what has last replaced the payload; absent if the variable `window` is not a step's window */
