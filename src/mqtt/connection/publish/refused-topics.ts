@@ -5,11 +5,11 @@ import { heapCost, MemoryUse } from "../../../foundation/base/mod.ts";
 import { localName, type TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Topic } from "../../router/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
-import { closeConnection, guarded } from "../close.ts";
+import { guarded } from "../close.ts";
 import { type ClientProblem, shown } from "../client-problems.ts";
 import type { Connection } from "../connection.ts";
 import { logUnacknowledged } from "../access/report-denial.ts";
-import { pauseMilliseconds, pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
+import { closeForResend, pauseMilliseconds, pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
 
 /** About 10,000 topics. Beyond this memory, a connection's messages are refused on all topics. */
 const heapBytesMax = 8 * 1024 * 1024;
@@ -112,7 +112,7 @@ export class RefusedTopics {
       if (persists !== false) return;
       // Without their acknowledgements, the client would also resend the messages that were accepted.
       if (connection.acksWait) pausePublisher(connection, this.#refusal);
-      else closeConnection(connection, this.#refusal.reasonCode, this.#refusal.reason);
+      else closeForResend(connection, this.#refusal);
     });
   }
 }

@@ -98,6 +98,12 @@ export function pausePublisher(connection: Connection, refusal: PublishRefusal):
   const { loop } = connection.context.dependencies;
   loop.after(pauseMilliseconds, () => {
     loop.wake();
-    guarded(connection, () => closeConnection(connection, refusal.reasonCode, refusal.reason));
+    guarded(connection, () => closeForResend(connection, refusal));
   });
+}
+
+/** A client that has left resends nothing. Its connection ends after the QoS 0 messages that still wait. */
+export function closeForResend(connection: Connection, { reasonCode, reason }: PublishRefusal): void {
+  const { isCloseDeferred, limiter } = connection.input;
+  if (!isCloseDeferred && limiter?.hasDisconnect !== true) closeConnection(connection, reasonCode, reason);
 }
