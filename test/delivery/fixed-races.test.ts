@@ -218,3 +218,34 @@ test("former members with stored messages do not unsubscribe the next member of 
     publish("job/0"),
   ]);
 });
+
+test("a DISCONNECT that is read after a takeover discards a delayed will", async () => {
+  await checkSchedules({ shards: 3, durable: true, settings: {}, schedule: 2_010_659 }, [
+    connect("c", clean),
+    connect("d", { shard: 2, will: { topic: "t/0", qos: 0, delaySeconds: 2 } }),
+    subscribe("c", "t/+"),
+    { do: "subscribe", client: "d", filter: "#", qos: 2 },
+    run(1),
+    { do: "disconnect", client: "d" },
+    connect("d"),
+    failing,
+    wait,
+  ]);
+});
+
+test("a refused 3.1.1 client that has disconnected loses no QoS 0 message that waits for its rate limit", async () => {
+  const from = (qos: number): Step => ({ do: "publish", client: "v3", topic: "t/0", qos });
+  await checkSchedules({ shards: 1, durable: true, settings: { max_messages_per_second: 10 } }, [
+    ...subscriber("a", "t/0"),
+    { do: "disconnect", client: "a" },
+    ...subscriber("b", "t/0", clean),
+    connect("v3", clean),
+    { do: "store", state: "full" },
+    wait,
+    from(1),
+    ...repeat(30, from(0)),
+    { do: "disconnect", client: "v3" },
+    run(20),
+    open,
+  ]);
+});

@@ -29,6 +29,8 @@ export class LeftoverInput extends ConnectionTimer {
   readonly #takenOverAt: number;
   readonly #isResumed: boolean;
   readonly #wasStored: boolean;
+  /** The session that has moved on, and the will that it had. A resumed session keeps a delayed will. */
+  readonly #origin: Pick<Session, "will"> & { readonly session: Session | null };
   #state: State = this.#probe();
   /** After one dropped message, all later messages are dropped, because they may use its topic alias. */
   #isFull = false;
@@ -38,6 +40,7 @@ export class LeftoverInput extends ConnectionTimer {
     super(connection);
     this.#takenOverAt = connection.context.turn.now;
     this.#wasStored = connection.session?.persistent === true;
+    this.#origin = { session: connection.session, will: connection.session?.will ?? null };
     this.#isResumed = takeover.isResumed;
     if ((connection.input.held & (Hold.rate | Hold.store)) !== 0) this.onInput(0);
   }
@@ -51,6 +54,12 @@ export class LeftoverInput extends ConnectionTimer {
     // No other shard can object while the next connection is known to wait for this connection.
     const isAwaited = this.#wasStored || sessions.get(standIn.clientId)?.online === true;
     if (isAwaited && turn.now - this.#takenOverAt < readingMillisecondsMax) sessions.wills.returned(standIn.clientId);
+  }
+
+  /** Call for a DISCONNECT that discards the will. The next connection may not have cancelled a delayed will yet. */
+  discardDelayedWill(): void {
+    const { session, will } = this.#origin;
+    if (will !== null && session?.will === will) this.connection.context.dependencies.sessions.wills.cancel(session);
   }
 
   /** True once the client has been sent the end of the connection. */

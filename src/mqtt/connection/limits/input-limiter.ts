@@ -80,7 +80,10 @@ export class InputLimiter extends RateLimiter {
     const { session, context, version } = connection;
     // [MQTT-3.14.4-3] The will is discarded on receipt, even if the connection ends before the backlog.
     if (type === PacketType.disconnect && session !== null) {
-      if (discardsWill(decodeDisconnect(bytes, start, end, version), session)) session.will = null;
+      if (discardsWill(decodeDisconnect(bytes, start, end, version), session)) {
+        session.will = null;
+        leftover?.discardDelayedWill();
+      }
       this.hasDisconnect = true;
       leftover?.onDisconnect();
     }
