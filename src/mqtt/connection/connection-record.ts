@@ -49,6 +49,7 @@ export function describeConnection(connection: Connection): LastConnection {
     messagesOut,
     bytesOut,
     ...(connection.inherited?.isOfOtherUser === true ? { hasInherited: true } : null),
+    ...(connection.inherited?.isOfOtherUser === false ? { hasWithdrawn: true } : null),
     ...(isListed(connection) ? { isListed: true } : null),
   };
 }

@@ -41,6 +41,8 @@ export interface LastConnection {
   readonly releasedTo?: string;
   /** Present if the session may have messages that were queued for another user. */
   readonly hasInherited?: true;
+  /** Present if the session may have messages of a subscription whose right its user has lost. */
+  readonly hasWithdrawn?: true;
   /** Present if a file or database has listed the user, on a listener that has other kinds of login too. */
   readonly isListed?: true;
 }
@@ -88,6 +90,7 @@ export function encodeLastConnection(last: LastConnection): string {
     ...(last.releasedTo === undefined ? [] : [last.releasedTo]),
     ...(last.hasInherited === undefined ? [] : [true]),
     ...(last.isListed === undefined ? [] : [1]),
+    ...(last.hasWithdrawn === undefined ? [] : [2]),
   ]);
 }
 
@@ -122,6 +125,7 @@ export function decodeLastConnection(encoded: string): LastConnection {
     ...(typeof fields[15] === "string" ? { releasedTo: fields[15] } : {}),
     ...(fields.includes(true, 15) ? { hasInherited: true } : {}),
     ...(fields.includes(1, 15) ? { isListed: true } : {}),
+    ...(fields.includes(2, 15) ? { hasWithdrawn: true } : {}),
   };
 }
 

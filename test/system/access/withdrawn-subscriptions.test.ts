@@ -125,3 +125,19 @@ scenario("a wrong service token refuses another user, and does not discard the s
   await assert.rejects(site.logIn("bob", session), /closed before a CONNACK/);
   assert.equal(await topicsOf(await site.logIn("ann", session), 1), "kept");
 });
+
+for (const shards of [1, 2]) {
+  scenario(`a second connection does not get the queue of a removed subscription (shards: ${shards})`, async () => {
+    await using site = new ClosedSite();
+    await openWithRules(site, "allow all #\n", { shards });
+    await subscribeAndLeave(site, ["kept", "lost"]);
+    await publish(site, "kept", "kept", "lost", "kept");
+    await site.broker.stop();
+    await openWithRules(site, "deny subscribe lost\nallow all #\n", { shards });
+    // This connection acknowledges nothing, so the denied message is not examined yet.
+    const properties = { ...persistent.properties, receiveMaximum: 1 };
+    const stalled = await site.logIn("ann", { ...session, properties, customHandleAcks: () => {} });
+    await stalled.client.endAsync(true);
+    assert.equal(await topicsOf(await site.logIn("ann", session), 3), "kept kept kept");
+  });
+}

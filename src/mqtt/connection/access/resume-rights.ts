@@ -93,7 +93,7 @@ function refuseForNow(reason: string): never {
   throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "temporary");
 }
 
-/** Removes the subscriptions whose right is withdrawn, and withholds the messages that they have queued. */
+/** Removes the subscriptions whose right is withdrawn. */
 export function dropWithdrawn(connection: Connection, session: Session, withdrawn: readonly DeniedFilter[]): void {
   for (const { filter, reason, withdrawal } of withdrawn) {
     unsubscribe(connection, session, filter);
@@ -101,7 +101,6 @@ export function dropWithdrawn(connection: Connection, session: Session, withdraw
       connection.context.statistics.refusedSubscriptions.dropped(session, filter, withdrawal);
     reportDenied(connection, "subscribe", filter, ReasonCode.notAuthorized, reason);
   }
-  if (withdrawn.length > 0 && session.load > 0) connection.inherited ??= new InheritedMessages(connection, "sameUser");
 }
 
 function* askForConsent(
@@ -150,10 +149,21 @@ function deniedByRules(connection: Connection, session: Session | null): readonl
   });
 }
 
-/** Returns the check for the messages that another user may have left in the session; null if there are none. */
-export function inheritedMessagesOf(connection: Connection, session: Session | null): InheritedMessages | null {
-  if (session === null || session.load === 0 || !needsConsent(connection)) return null;
-  return hasInherited(session) || isForeign(session, connection) ? new InheritedMessages(connection) : null;
+/** Returns the check for the messages of another user or of withdrawn subscriptions; null if there are none. */
+export function inheritedMessagesOf(
+  connection: Connection,
+  session: Session | null,
+  withdrawn: readonly DeniedFilter[],
+): InheritedMessages | null {
+  if (session === null || session.load === 0) return null;
+  if (needsConsent(connection) && (hasInherited(session) || isForeign(session, connection)))
+    return new InheritedMessages(connection);
+  return withdrawn.length > 0 || hasWithdrawn(session) ? new InheritedMessages(connection, "sameUser") : null;
+}
+
+function hasWithdrawn({ writer, lastConnection }: Session): boolean {
+  if (writer !== null) return writer.inherited?.isOfOtherUser === false;
+  return decodeLastConnection(lastConnection).hasWithdrawn === true;
 }
 
 /** Without this mark, a new user would only have to connect twice. */

@@ -378,7 +378,7 @@ function openSession(
     connection.inherited =
       foreign !== null
         ? new InheritedMessages(connection)
-        : inheritedMessagesOf(connection, sessions.get(terms.clientId));
+        : inheritedMessagesOf(connection, sessions.get(terms.clientId), denied);
   const request = {
     clientId: terms.clientId,
     cleanStart: terms.cleanStart,

@@ -89,7 +89,7 @@ export class ProvisionalResume {
 
   #keep(session: Session, withdrawn: readonly DeniedFilter[]): void {
     const connection = this.#connection;
-    connection.inherited = inheritedMessagesOf(connection, session);
+    connection.inherited = inheritedMessagesOf(connection, session, withdrawn);
     dropWithdrawn(connection, session, withdrawn);
     connection.context.streams?.resumed(connection, session);
     resumeReplays(connection, session);
