@@ -156,12 +156,20 @@ for (const shards of [1, 2]) {
     for (const clientId of ["small", "large", "idle"]) await goOffline(running, clientId);
     const publisher = await RawClient.connected(running, 5);
     for (let number = 0; number < 200; number++) await publisher.publishAcked("small", String(number), { qos: 1 });
-    const count = await fill(publisher, () => "large", false);
-    // With two shards, some of these connections need a handoff.
-    for (let times = 0; times < 8; times++) {
-      await (await RawClient.connected(running, 5, persistent(5, "idle"))).disconnect();
+    let count = 0;
+    // A message that crosses shards briefly counts twice, so the store can have room again after a refusal.
+    for (let attempt = 0; ; attempt++) {
+      count += await fill(publisher, () => "large", false);
+      // With two shards, some of these connections need a handoff.
+      for (let times = 0; times < 8; times++) {
+        await (await RawClient.connected(running, 5, persistent(5, "idle"))).disconnect();
+      }
+      const connecting = (await RawClient.open(running, 5)).connect(persistent(5, `new-${attempt}`));
+      const [{ status }] = await Promise.allSettled([connecting]);
+      if (status === "fulfilled" && shards > 1 && attempt < 10 && !(await refuses(running))) continue;
+      await assert.rejects(connecting, /ended the connection/);
+      break;
     }
-    await assert.rejects((await RawClient.open(running, 5)).connect(persistent(5, "new")), /ended the connection/);
     const large = await RawClient.connected(running, 5, persistent(5, "large"));
     assert.deepEqual((await large.subscribe("large", { qos: 1 })).reasonCodes, [1]);
     for (let number = 0; number < count; number++) await large.receive();
