@@ -17,7 +17,7 @@ function writeScript(path: string, text: string): void {
 
 async function versionIn(folder: string): Promise<string | undefined> {
   process.env["PATH"] = folder;
-  return (await findEtcdPrograms()).find(({ isDefault }) => isDefault)?.version;
+  return (await findEtcdPrograms()).find(({ path }) => path.startsWith(folder))?.version;
 }
 
 test("an etcd program is run for its version only once, unless it is replaced", withShell, async () => {

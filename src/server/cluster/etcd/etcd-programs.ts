@@ -12,8 +12,6 @@ export interface EtcdProgram {
   /** Such as `3.7.5`. */
   readonly version: string;
   readonly minor: number;
-  /** True for the minor version of the first plain `etcd` in the PATH, which earlier releases of Akasa run. */
-  readonly isDefault: boolean;
 }
 
 /** The oldest supported minor version. */
@@ -43,8 +41,7 @@ export function compareVersions(one: string, other: string): number {
  * @throws AkasaError `config_invalid` if there is no usable program
  */
 export async function findEtcdPrograms(): Promise<readonly EtcdProgram[]> {
-  const found: Omit<EtcdProgram, "isDefault">[] = [];
-  let defaultMinor: number | null = null;
+  const found: EtcdProgram[] = [];
   let problem = "is not in the PATH";
   for (const path of await candidatePaths()) {
     try {
@@ -52,7 +49,6 @@ export async function findEtcdPrograms(): Promise<readonly EtcdProgram[]> {
       const minor = minorOf(version);
       if (minor === null) problem = `${version} is too old`;
       else found.push({ path, version, minor });
-      if (/etcd(?:\.exe)?$/.test(path)) defaultMinor ??= minor;
     } catch (error) {
       problem = `failed to run (${String(error).trim()})`;
     }
@@ -64,7 +60,7 @@ export async function findEtcdPrograms(): Promise<readonly EtcdProgram[]> {
   }
   found.sort((one, other) => compareVersions(one.version, other.version));
   const newest = new Map(found.map((program) => [program.minor, program]));
-  return Array.from(newest.values(), (program) => ({ ...program, isDefault: program.minor === defaultMinor }));
+  return [...newest.values()];
 }
 
 /** A start needs the versions several times, and each answer costs a process. */

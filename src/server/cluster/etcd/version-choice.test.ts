@@ -4,7 +4,7 @@ import type { EtcdProgram } from "./etcd-programs.ts";
 import { type PeerVersion, programForFounder, programForMember } from "./version-choice.ts";
 
 function installed(...minors: number[]): EtcdProgram[] {
-  return minors.map((minor) => ({ path: "etcd", version: `3.${minor}.0`, minor, isDefault: minor === 4 }));
+  return minors.map((minor) => ({ path: "etcd", version: `3.${minor}.0`, minor }));
 }
 
 const all = installed(4, 5, 6, 7, 8);
@@ -40,7 +40,6 @@ test("a version that is too old or too new for the cluster is refused", () => {
 test("a new cluster uses the newest tested version that all of its nodes have", () => {
   assert.equal(programForFounder(all, []).minor, 7);
   assert.equal(programForFounder(all, [{ kind: "empty", installed: [4, 5] }]).minor, 5);
-  assert.equal(programForFounder(all, [{ kind: "empty", installed: null }]).minor, 4);
   assert.throws(
     () => programForFounder(installed(7), [{ kind: "empty", installed: [4] }]),
     /no etcd version in common/,

@@ -20,8 +20,8 @@ export type PeerVersion =
       readonly cluster: number | null;
       readonly isMigrating?: boolean;
     }
-  /** A node that waits to bootstrap. `installed` is null if it runs an earlier release of Akasa. */
-  | { readonly kind: "empty"; readonly installed: readonly number[] | null }
+  /** A node that waits to bootstrap. */
+  | { readonly kind: "empty"; readonly installed: readonly number[] }
   | { readonly kind: "silent" };
 
 /** The minor versions that a member's directory records; null if unknown. */
@@ -40,8 +40,7 @@ export async function probeVersion(peer: string, options: ProbeOptions): Promise
     const cluster = minorOf(etcdcluster);
     if (server !== null)
       return { kind: "member", server, cluster, isMigrating: server === cluster && minorOf(storage) !== cluster };
-    if (Array.isArray(installed)) return { kind: "empty", installed: installed.map(Number) };
-    return Array.isArray(response) ? { kind: "empty", installed: null } : { kind: "silent" };
+    return Array.isArray(installed) ? { kind: "empty", installed: installed.map(Number) } : { kind: "silent" };
   } catch {
     return { kind: "silent" };
   }
@@ -82,9 +81,7 @@ export function programForFounder(programs: readonly EtcdProgram[], peers: reado
   if (peers.some(({ kind }) => kind === "member"))
     return programForMember(programs, { server: null, cluster: null }, peers);
   const waiting = peers.filter((peer) => peer.kind === "empty");
-  const common = programs.filter(({ minor, isDefault }) =>
-    waiting.every(({ installed }) => installed?.includes(minor) ?? isDefault),
-  );
+  const common = programs.filter(({ minor }) => waiting.every(({ installed }) => installed.includes(minor)));
   const program = common.findLast(({ minor }) => minor <= currentMinor) ?? common[0];
   if (program !== undefined) return program;
   const advice = "install the same version on all storage nodes";
