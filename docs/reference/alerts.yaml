@@ -161,8 +161,8 @@ groups:
           severity: critical
           problem: flowWindowsFull
         annotations:
-          summary: A flow evicts windows, so results are missing or incomplete.
-          description: Raise `max_bytes` of the flow's window step, or keep less in its `value`.
+          summary: A flow evicts windows or watched keys, so results or alarms are missing or incomplete.
+          description: Raise `max_bytes` of the `window` or `silence` step, or keep less in its `value`. See the dead letters.
       - alert: AkasaLosesMessages
         expr: akasa_problems{problem="messagesDropped"} > 0
         labels:

@@ -140,7 +140,10 @@ const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], ProblemText>
     "数据流存在死信。",
     "请用 `akasa flows failures` 查看，修正数据流后运行 `akasa flows retry`，或删除死信。",
   ],
-  flowWindowsFull: ["数据流正在淘汰窗口，结果缺失或不完整。", "请调高窗口步骤的 `max_bytes`，或精简其 `value`。"],
+  flowWindowsFull: [
+    "数据流正在淘汰窗口或受监视的键，结果或告警缺失或不完整。",
+    "请调高 `window` 或 `silence` 步骤的 `max_bytes`，或精简其 `value`，并查看死信。",
+  ],
   flowIdUnused: [
     "数据流窗口的 `id` 不起作用，重发的读数会被重复计算。",
     "添加读取设备时间的 `time` 步骤，或设置 `max_resent_readings`，或删除 `id`。",

@@ -105,8 +105,8 @@ export const flowProblems: ProblemRows<Name> = {
   },
   flowWindowsFull: {
     severity: "critical",
-    summary: "A flow evicts windows, so results are missing or incomplete.",
-    remedy: "Raise `max_bytes` of the flow's window step, or keep less in its `value`.",
+    summary: "A flow evicts windows or watched keys, so results or alarms are missing or incomplete.",
+    remedy: "Raise `max_bytes` of the `window` or `silence` step, or keep less in its `value`. See the dead letters.",
     find: ({ flows }) =>
       flows.flatMap(({ name, neededWindowBytes: bytes }) =>
         when(bytes !== undefined, {

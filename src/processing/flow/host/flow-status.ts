@@ -61,7 +61,7 @@ export interface FlowStatus {
   readonly duplicates?: number;
   /** Present if a window's `id` had no effect, for lack of a device time or `max_resent_readings`. */
   readonly hasUnusedId?: true;
-  /** An estimate of the `max_bytes` that the windows need. Absent unless a step has recently lacked memory. */
+  /** An estimate of the `max_bytes` that the windows need. Absent unless windows have recently been evicted. */
   readonly neededWindowBytes?: number;
 }
 

@@ -84,20 +84,6 @@ describe("a window of a length", () => {
     assert.deepEqual([setup.results, setup.flow.read().deadLetters], [[1, 3, 2], 0]);
   });
 
-  it("makes dead letters of the keys beyond max_bytes, whose retry gives all their results", async () => {
-    const stepsWith = (bytes: number) => [
-      { time: { from: "payload", unit: "s" } },
-      { window: { length: 2, id: "payload", max_bytes: bytes } },
-    ];
-    await using setup = new WindowedFlow(stepsWith(10_000));
-    for (const reading of [1, 2, 3]) for (let key = 0; key < 40; key++) await setup.send([reading], `${key}`);
-    const { deadLetters, neededWindowBytes = 0 } = setup.flow.read();
-    assert.equal(setup.results.length / 2 + deadLetters / 3, 40);
-    await setup.edit(stepsWith(neededWindowBytes)).retryDeadLetters(deadLetters);
-    await setup.wait(0);
-    assert.deepEqual(setup.results.map(String).toSorted(), [...Array(40).fill("1,2"), ...Array(40).fill("2,3")]);
-  });
-
   const strict = [{ window: { length: 2, value: "payload * 1" } }] as const;
   const corrected = [{ select: { v: "[double(payload)]" } }, { for_each: "v" }, { decode: "json" }, ...strict] as const;
 
@@ -134,6 +120,20 @@ describe("a window of a length", () => {
     await setup.open([{ for_each: "payload" }, { decode: "json" }, ...strict]).retryDeadLetters(2);
     await setup.wait(0);
     assert.equal(setup.results.join(" "), "3,4 1,2");
+  });
+
+  it("returns the retries that do not fill their window to the dead letters", async () => {
+    await using setup = new WindowedFlow(strict);
+    await setup.send([[1], "3", 5]);
+    await setup.edit(corrected).retryDeadLetters(2);
+    await setup.wait(0);
+    await setup.edit([{ for_each: "payload" }, { decode: "json" }, ...strict]).retryDeadLetters(1);
+    await setup.wait(0);
+    const letters = async () => (await setup.flow.deadLetters.list(9)).map(({ payload }) => String(payload));
+    assert.deepEqual(await letters(), ['{"key":"a","window":[3]}']);
+    await setup.broker.advance(8 * 86_400);
+    await setup.send([[6]]);
+    assert.deepEqual(await letters(), ['{"key":"a","window":[3]}', '{"key":"a","window":[1]}']);
   });
 });
 

@@ -12,6 +12,7 @@ import type { Publication } from "../../../storage/store/mod.ts";
 import type { Streams } from "../../../mqtt/streams/mod.ts";
 import { isBridge } from "../bridge/mqtt-settings.ts";
 import { type CrashSuspects, poisonReason } from "./crash-suspects.ts";
+import { AbandonedWindows } from "./abandoned-windows.ts";
 import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
@@ -92,6 +93,7 @@ export class Flow implements WaitingFlow {
   readonly #dependencies: FlowDependencies;
   readonly #client: LocalClient;
   readonly #deadLetters: DeadLetters;
+  readonly #abandoned: AbandonedWindows;
   readonly #rejected: RejectedMessages;
   readonly #births: StoredBirths | null;
   readonly #windows: StoredWindows | null;
@@ -141,6 +143,7 @@ export class Flow implements WaitingFlow {
     this.#batches = new FlowBatches(definition, clock, () => this.#advance());
     const windowBatches = this.#batches.heldMax;
     this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages ?? Infinity, openClient });
+    this.#abandoned = new AbandonedWindows(definition, this.#deadLetters, dependencies.clock);
     this.#client = openClient({
       clientId: `$flow/${name}`,
       refusesWhenFull: queue.when_full === "refuse",
@@ -268,6 +271,7 @@ export class Flow implements WaitingFlow {
     this.#rejected.requeue(deferred, result.deferredSummary ?? "");
     if (result.births !== undefined) this.#births?.store(result.births);
     if (result.windows !== undefined) this.#windows?.store(result.windows);
+    if (result.windows !== undefined) this.#abandoned.store(result.windows.abandoned);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
     // queues.
     const rejected = new Set([...dead, ...deferred].map(({ index }) => index)).size;
@@ -516,7 +520,9 @@ export class Flow implements WaitingFlow {
     return this.#recent.take();
   }
 
-  forgetSamples(): void {
+  /** Removes what the flow has of a deleted tenant outside its queue and its thread. */
+  forgetTenant(tenant: string): void {
+    this.#abandoned.forgetTenant(tenant);
     this.#recent.clear();
   }
 

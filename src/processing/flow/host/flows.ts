@@ -247,7 +247,7 @@ export class Flows {
     const { sessions, clock } = this.#dependencies;
     for (const [clientId, queue] of sessions) {
       const name = clientId.replace("$flow/", "");
-      this.get(name)?.forgetSamples();
+      this.get(name)?.forgetTenant(tenant);
       // The time windows of an orphaned queue may continue later.
       const state = this.#ownerOf(name).kind === "none" ? [windowsClientIdOf(name)] : stateClientIdsOf(name);
       if (!state.some((id) => sessions.has(id))) continue;

@@ -14,6 +14,18 @@ export function isOutOfRoom(
   return messages >= queue.messages || bytes >= queue.bytes;
 }
 
+/**
+ * Returns true if the dead letter of an abandoned window is kept. A fleet whose keys come and go causes such letters
+ * without end, so they get only half of the room: they neither pause the flow, nor displace rejected messages.
+ */
+export function keepsAbandoned(
+  definition: Pick<FlowDefinition, "queue" | "dead_letters">,
+  { messages, bytes }: { readonly messages: number; readonly bytes: number },
+): boolean {
+  const doubled = { messages: 2 * messages, bytes: 2 * bytes };
+  return doubled.messages < (definition.dead_letters.messages ?? Infinity) && !isOutOfRoom(definition, doubled);
+}
+
 /** Returns true if the dead letters since the last written message have reached `pause_after`. */
 export function hasFailedTooOften({ dead_letters: deadLetters }: FlowDefinition, consecutive: number): boolean {
   return consecutive >= (deadLetters.pause_after ?? Infinity);

@@ -16,7 +16,7 @@ export function stateClientIdsOf(flow: string): readonly string[] {
   return [birthsClientIdOf(flow), windowsClientIdOf(flow)];
 }
 
-/** A lack of memory is reported for this long, because the devices of a fleet may send rarely. */
+/** Evictions are reported for this long, because the devices of a fleet may send rarely. */
 const shortageMilliseconds = 15 * 60_000;
 
 /** Dependencies of {@link StoredWindows}. */

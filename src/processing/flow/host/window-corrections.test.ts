@@ -461,6 +461,29 @@ describe("an edit of key", () => {
       });
     }
 
+    it("includes a select step that gives the variable another value", async () => {
+      await using setup = new WindowedFlow(stepsWith({ device: "topic" }, "device"));
+      await setup.send([1, 2]);
+      setup.edit(stepsWith({ device: "topic + '!'" }, "device"));
+      await setup.send([3, 61]);
+      await setup.wait(70);
+      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2 61", 1]);
+      await setup.edit(stepsWith({ device: "topic", name: "topic + '!'" }, "name")).retryDeadLetters(1);
+      await setup.send([62]);
+      await setup.wait(70);
+      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2,3 61,62", 0]);
+    });
+
+    it("does not include a change of another field, after which new keys begin immediately", async () => {
+      await using setup = new WindowedFlow(stepsWith({ device: "topic" }, "device"));
+      await setup.send([1]);
+      setup.edit(stepsWith({ device: "topic", reading: "payload * 2" }, "device"));
+      await setup.send([2]);
+      await setup.send([3], "b");
+      await setup.wait(70);
+      assert.deepEqual(setup.upserted.map(String).toSorted(), ["1,4", "6"]);
+    });
+
     it("continues if the keys stay the same", async () => {
       await using setup = new WindowedFlow(stepsWith({ device: "topic" }, "device"));
       await setup.send([1], "b");

@@ -23,7 +23,8 @@ import { type Fields, type Step, StepCompiler, type StepsOptions, type StepState
 import { StepMessage, StepRow } from "./step-message.ts";
 import { timeFromStored } from "./stored-time.ts";
 import { isMissingKey, problemIn, type Unparsable } from "./unparsable.ts";
-import { removedPosition, RemovedWindows } from "../windows/removed-windows.ts";
+import { removedPosition } from "../windows/closed-window.ts";
+import { RemovedWindows } from "../windows/removed-windows.ts";
 import type { SilenceStep } from "../windows/silence-step.ts";
 import { type WindowOutcome, WindowStep } from "../windows/window-step.ts";
 import type { WindowTable } from "../windows/window-table.ts";
@@ -53,7 +54,7 @@ const sliceBytesMax = defaultValuesMax * bytesPerValue;
 
 const mayBeOutdated = "window: a correction may have followed this result; its record exceeded max_bytes";
 
-const lacksStep = "window: the flow no longer has the step of this window, or its key or value has changed";
+const lacksStep = "window: the flow no longer has the step of this window, or an edit or an eviction has ended it";
 
 const absent = Symbol("absent");
 

@@ -25,6 +25,7 @@ import { ElementNames, metricPartsMax, partsMax } from "./for-each-step.ts";
 import { ModelStep } from "./model-step.ts";
 import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
 import { NumberedNames } from "./numbered-names.ts";
+import { SelectedOrigins } from "./selected-origins.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
 
@@ -82,6 +83,7 @@ export class StepCompiler {
   #windowed: { readonly step: WindowStep; readonly payload: "reading" | "window" | "select" } | null = null;
   #position = 0;
   readonly #numbered = new NumberedNames();
+  #origins = new SelectedOrigins();
   /** The first time window, until a `select` replaces its readings. */
   #totals: RunningTotals | null = null;
   #hasTimeWindow = false;
@@ -153,14 +155,17 @@ export class StepCompiler {
   }
 
   #windowStep(place: string, definition: WindowDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
-    const scope = this.#expressions;
+    const [scope, origins] = [this.#expressions, this.#origins];
     const window = new WindowStep(definition, {
       table: this.windows,
       startedAt: this.#startedAt,
       followsDevice: this.#kept.includes("at"),
       position: this.#position + 1,
       compile: (key, text) => this.#compile(`${place}.${key}`, text),
-      compileEarlier: (text) => checkedSelection(scope.compile(text), earlier),
+      keySource: {
+        compile: (text) => checkedSelection(scope.compile(text), earlier),
+        originOf: (key) => origins.of(key),
+      },
       replacesRows: () => this.#replacesRows,
       located: (run) => located(place, run),
     });
@@ -209,6 +214,7 @@ export class StepCompiler {
     const fields = this.#fields(place, texts);
     this.#windowed?.step.check.addSelect(fields);
     this.#numbered.select(fields);
+    this.#origins = this.#origins.after(fields);
     this.#totals = null;
     this.#model = null;
     this.#windowed &&= { step: this.#windowed.step, payload: "select" };

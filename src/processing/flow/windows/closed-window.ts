@@ -1,6 +1,6 @@
 // A closed time window becomes a message in its flow's queue, in the commit that marks it as closed. From then on, it
 // is retried, held or rejected like any other message, and no crash can change it.
-import { routedTopicName } from "../../../foundation/protocol/mod.ts";
+import { qualified, routedTopicName, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
 import { parseId, type RetryPoint } from "../retry-envelope.ts";
 import { derivedId, originOf } from "../steps/derived-ids.ts";
@@ -23,6 +23,19 @@ export interface ClosedWindow {
   readonly position: number;
 }
 
+/** A window or a key that ends without its result. It becomes a dead letter in the commit that deletes it. */
+export interface AbandonedWindow extends Pick<ClosedWindow, "head" | "payload"> {
+  /** The latest arrival, in milliseconds since 1970. */
+  readonly at: number;
+  readonly reason: string;
+}
+
+/** The `position` of a window from which no step can make a result. */
+export const removedPosition = 1_000_000;
+
+/** The topic of the dead letter of a window with `length`, which keeps no topic. */
+const unwrittenTopic = "window";
+
 /** No message has this many parts, and derived ids still have room for these counts. */
 const spareCounts = { first: 110_000, size: 20_000, stride: 1009 } as const;
 
@@ -35,9 +48,9 @@ export function headOf({ id, publication }: StepMessage): string {
   return JSON.stringify([String(id), topic.name, publisherId, userName, properties] satisfies Head);
 }
 
-/** The head for readings of which only the number of a message is known. */
-export function bareHeadOf(number: number, topic: string): string {
-  return JSON.stringify([String(number), topic, "", null, ""] satisfies Head);
+/** The head of a window with `length`, which has only its key and the number of its latest message. */
+export function bareHeadOf(number: number, key: string): string {
+  return JSON.stringify([String(number), qualified(tenantOf(key), unwrittenTopic), "", null, ""] satisfies Head);
 }
 
 /** The id has only digits, so the rest of the head need not be parsed. */

@@ -1,6 +1,7 @@
 // After an edit of `key`, a device has a new key, but the sink may still identify its rows as before. A new window for
 // a period that the old key has begun would replace that row, so such a period stays with the old key. If the old
-// expression no longer compiles, the old key of a reading is unknown, and no new key may begin such a period.
+// expression no longer compiles, or a `select` step has changed its variables, the old key of a reading is unknown, and
+// no new key may begin such a period.
 import { tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { Expression } from "../../rules/mod.ts";
 import { Periods } from "./periods.ts";
@@ -11,6 +12,17 @@ import type { StepWindows, Window, WindowTable } from "./window-table.ts";
 /** The version of the windows that 0.7.0 has stored. Any earlier expression may have given their keys. */
 const unknownVersion = 0;
 
+/** Precedes the digest of the origin in the stored text of a key. Earlier versions read the rest as a comment. */
+const originMark = "\n// origin ";
+
+/** The steps before a window, as far as they decide its keys. */
+export interface KeySource {
+  /** Compiles the `key` of an earlier version of the flow. */
+  readonly compile: (text: string) => Expression;
+  /** See `SelectedOrigins.of`. */
+  readonly originOf: (key: Expression) => string;
+}
+
 /** The expression of a step's `key`, and its earlier expressions that still have windows. */
 export class KeyVersions {
   /** The `number` of the windows whose key comes from the current expression. */
@@ -19,20 +31,22 @@ export class KeyVersions {
   /** It has one empty entry for the text of each expression. */
   readonly #step: StepWindows<LastReadings>;
   readonly #text: string;
-  readonly #compile: (text: string) => Expression;
+  readonly #source: KeySource;
   /** By version. Null until the step is open. */
   #earlier: Map<number, Expression> | null = null;
-  /** The earlier versions that no longer compile. */
+  /** The earlier versions whose keys can no longer be computed. */
   readonly #lost = new Set<number>();
   /** By tenant: the periods that the keys of the lost versions have begun, as final ranges. */
   readonly #lostPeriods = new Map<string | undefined, Periods>();
 
-  constructor(table: WindowTable, text: string, compile: (text: string) => Expression) {
+  constructor(table: WindowTable, key: Expression, source: KeySource) {
+    const origin = source.originOf(key);
+    const text = origin === "" ? key.text : key.text + originMark + origin;
     this.current = versionOf(text);
     this.#table = table;
     this.#step = table.addRecords("keys", { bytesMax: 0 }, { create: () => new LastReadings(0) });
     this.#text = text;
-    this.#compile = compile;
+    this.#source = source;
   }
 
   /** Call after the log is restored. Only the first call has an effect. @param steps the tables with the keys */
@@ -44,13 +58,11 @@ export class KeyVersions {
       const version = versionOf(entry.key);
       if (version === this.current) continue;
       if (!used.has(version) && !used.has(unknownVersion)) this.#table.delete(entry);
-      else
-        try {
-          this.#earlier.set(version, this.#compile(entry.key));
-        } catch {
-          // The edit has also removed a variable of that expression.
-          this.#lost.add(version);
-        }
+      else {
+        const expression = this.#compileEarlier(entry.key);
+        if (expression === null) this.#lost.add(version);
+        else this.#earlier.set(version, expression);
+      }
     }
     if (this.#lost.size > 0) for (const { windows } of steps) this.#noteLostPeriods(windows.values());
     if (!this.#step.windows.has(this.#text)) this.#table.put(this.#step, { key: this.#text, at: 0 }, []);
@@ -81,6 +93,17 @@ export class KeyVersions {
       }
     }
     return undefined;
+  }
+
+  /** Returns null if an edit has removed or changed a variable of the stored expression. */
+  #compileEarlier(stored: string): Expression | null {
+    const [text = "", origin] = stored.split(originMark);
+    try {
+      const expression = this.#source.compile(text);
+      return origin === undefined || origin === this.#source.originOf(expression) ? expression : null;
+    } catch {
+      return null;
+    }
   }
 
   #noteLostPeriods(windows: Iterable<Window<Periods>>): void {

@@ -1,26 +1,20 @@
 // An edit or a move may leave a flow with windows for which it has no step. The readings that no result has had become
 // dead letters, because no expression remains that could make a row of them.
 import type { Logger } from "../../../foundation/base/mod.ts";
-import { localName, qualified, tenantOf } from "../../../foundation/protocol/mod.ts";
+import { localName } from "../../../foundation/protocol/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import { deletedTenantOf } from "../steps/decode-step.ts";
-import { bareHeadOf, type ClosedWindow } from "./closed-window.ts";
+import { bareHeadOf, type ClosedWindow, removedPosition } from "./closed-window.ts";
 import { Periods, unwrittenOf } from "./periods.ts";
 import { withoutRetries } from "./sliding-windows.ts";
 import { LastReadings } from "./window-content.ts";
 import { isLengthStep, isTimeStep, unwrittenStepName } from "./window-log.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
-/** The `position` of such a window, at which no flow has a step. */
-export const removedPosition = 1_000_000;
-
 const unlimited = { bytesMax: Infinity, idsMax: 0, idleMillisecondsMax: Infinity } as const;
 
 /** The shard queues the windows of one call in one turn. */
 const closedMax = 1000;
-
-/** The topic of the dead letter of a window with `length`, which keeps no topic. */
-const unwrittenTopic = "window";
 
 /** The largest `length` of a step. */
 const lengthMax = 10_000;
@@ -97,7 +91,7 @@ export class RemovedWindows implements WindowKind<Periods> {
   }
 
   #keepUnwritten({ key, at, number, unwritten, content }: Window<LastReadings>): void {
-    const head = bareHeadOf(number, qualified(tenantOf(key), unwrittenTopic));
+    const head = bareHeadOf(number, key);
     const readings = content.snapshot().slice(-unwritten).join(",");
     const window = this.#table.touch(this.#stepOf(unwrittenStepName), { key: withoutRetries(key), at });
     this.#table.change(window, [

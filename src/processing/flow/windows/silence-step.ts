@@ -72,6 +72,8 @@ const reportsMax = 2000;
 /** The watched time is stored this often per period. A crash loses the rest, which can only postpone a report. */
 const savesPerPeriod = 20;
 
+const evicted = "silence: evicted while the key was watched, so its silence is not reported; raise max_bytes";
+
 class LastMessage implements WindowContent {
   readonly spareBytes = 0;
   readonly exemptBytes = 0;
@@ -126,7 +128,7 @@ export class SilenceStep {
     const limits = { bytesMax, idsMax: 0, idleMillisecondsMax: Infinity };
     this.#keys = table.addStep(`silence ${digestOf(String(key).replaceAll(" ", ""))}`, limits, {
       create: () => new LastMessage(),
-      release: (window) => void this.#live?.delete(window),
+      release: (window) => this.#evict(window),
       bytesFor: (keys) => keys * (this.#keys.windows.values().next().value?.content.bytes ?? 0),
     });
     this.#clockRecord = table.addRecords("silence clock", { bytesMax: 0 }, { create: () => new LastReadings(1) });
@@ -220,10 +222,10 @@ export class SilenceStep {
     const wasSilent = known?.content.isSilent === true;
     const { topic, publisherId, userName } = message.publication;
     const head = JSON.stringify([String(message.id), topic.name, publisherId, userName, ""] satisfies Head);
+    this.#seenTo = Math.max(this.#seenTo, at);
     const window = this.#table.put(this.#keys, { key, at }, [[`${head}\n${this.#valueOf(message)}`, watched]]);
     live.delete(window);
     live.add(window);
-    this.#seenTo = Math.max(this.#seenTo, at);
     if (wasSilent) this.#report(window);
   }
 
@@ -238,6 +240,17 @@ export class SilenceStep {
       }
     }
     return "null";
+  }
+
+  /** A key whose silence has not been reported leaves a report if that is due, and otherwise a dead letter. */
+  #evict(window: Window<LastMessage>): void {
+    const { key, at, content } = window;
+    if (content.isSilent) return;
+    if (this.#clock.deadlineAfter(content.watched) <= this.#clock.at(this.#seenTo)) return this.#fallSilent(window);
+    this.#live?.delete(window);
+    const [head = "", value] = content.latest.split("\n");
+    const payload = `{"key":${localName(key)},"value":${value},"lastAt":"${new Date(at).toISOString()}"}`;
+    this.#table.abandon({ head, payload, at, reason: evicted });
   }
 
   #fallSilent(window: Window<LastMessage>): void {

@@ -1,9 +1,17 @@
-// Windows with the last readings of each key. A window is never evicted, because its key would then miss results.
-// Instead, a key is admitted only while there is room for its full window.
-import { withSummary } from "../../../foundation/base/mod.ts";
-import { batchMemory, hasDigest, idCharacters } from "./recent-ids.ts";
+// Windows with the last readings of each key.
+import { localName } from "../../../foundation/protocol/mod.ts";
+import { bareHeadOf } from "./closed-window.ts";
+import { batchMemory, hasDigest } from "./recent-ids.ts";
 import { bytesOf, LastReadings } from "./window-content.ts";
-import type { StepWindows, Window, WindowKind, WindowLimits, WindowReading, WindowTable } from "./window-table.ts";
+import type {
+  ReleaseCause,
+  StepWindows,
+  Window,
+  WindowKind,
+  WindowLimits,
+  WindowReading,
+  WindowTable,
+} from "./window-table.ts";
 
 /** Arrival times are rounded when they are stored. */
 const toleranceMilliseconds = 2;
@@ -11,15 +19,20 @@ const toleranceMilliseconds = 2;
 /** A key is JSON, so no key of a device ends like this. */
 const retriesSuffix = " retries";
 
+const reasons = {
+  evicted: "window: evicted before these readings had a result; raise max_bytes",
+  retries: "window: these retried or moved readings did not fill a window",
+} as const;
+
 /** The windows of a step with `length`. */
 export class SlidingWindows implements WindowKind<LastReadings> {
   readonly step: StepWindows<LastReadings>;
-  /** The ids by key and interval of arrival. They are apart, so that they never take the room of a window. */
+  /** The ids by key and interval of arrival. They are apart, so that they never cause the eviction of a window. */
   readonly batchIds: StepWindows<LastReadings>;
   readonly #table: WindowTable;
   readonly #length: number;
   readonly #stride: number;
-  readonly #offered = { readings: 0, bytes: 0 };
+  readonly #entered = { readings: 0, bytes: 0 };
 
   constructor(
     table: WindowTable,
@@ -40,18 +53,25 @@ export class SlidingWindows implements WindowKind<LastReadings> {
     return new LastReadings(this.#length);
   }
 
-  reservedBytes({ content }: Window<LastReadings>): number {
-    return this.#bytesWhenFull(content.bytes, content.snapshot().length);
+  /** An idle key starts again, as `max_idle_seconds` states. Retried readings return to the dead letters. */
+  release(window: Window<LastReadings>, cause: ReleaseCause): void {
+    if (cause === "evicted") this.#abandon(window, reasons.evicted);
+    else if (window.key.endsWith(retriesSuffix)) this.#abandon(window, reasons.retries);
+  }
+
+  unwrittenAfter(count: number): number {
+    return count < this.#length ? count : (count - this.#length) % this.#stride;
   }
 
   bytesFor(keys: number): number {
-    return (keys * this.#length * this.#offered.bytes) / this.#offered.readings;
+    return (keys * this.#length * this.#entered.bytes) / this.#entered.readings;
   }
 
   /** The readings in a moved queue are overtaken, so they continue the moved window as retries. */
   merge(moved: Window<LastReadings>): void {
     const key = moved.key + retriesSuffix;
-    if (!this.step.windows.has(key)) this.#table.adopt(this.step, { ...moved, key }, moved.content.snapshot());
+    if (this.step.windows.has(key)) this.#abandon(moved, reasons.retries);
+    else this.#table.adopt(this.step, { ...moved, key }, moved.content.snapshot());
   }
 
   /**
@@ -63,34 +83,29 @@ export class SlidingWindows implements WindowKind<LastReadings> {
     if (reading.isRetry !== true || live === undefined || !isOvertaken(reading, live)) return reading;
     const retried = { ...reading, key: reading.key + retriesSuffix };
     const earlier = this.#table.find(this.step, retried);
-    if (earlier !== null && isOvertaken(reading, earlier)) this.#table.delete(earlier);
+    if (earlier !== null && isOvertaken(reading, earlier)) {
+      this.#abandon(earlier, reasons.retries);
+      this.#table.delete(earlier);
+    }
     return retried;
   }
 
-  /** True for a copy of a reading that {@link remember} has had. @param digest see `ReadingIdentity` */
-  isCopy({ key, at }: WindowReading, digest: string): boolean {
+  /** Returns false for a copy of an earlier reading. @param digest see `ReadingIdentity` */
+  remember({ key, at }: WindowReading, digest: string): boolean {
+    const interval = Math.floor(at / batchMemory.milliseconds);
+    const [earlier, current] = [`${key} ${interval - 1}`, `${key} ${interval}`];
     const { windows } = this.batchIds;
-    const times = [at, at - batchMemory.milliseconds];
-    return times.some((time) => hasDigest(windows.get(batchKeyOf(key, time))?.ids ?? "", digest));
+    if (hasDigest(windows.get(current)?.ids ?? "", digest) || hasDigest(windows.get(earlier)?.ids ?? "", digest))
+      return false;
+    this.#table.put(this.batchIds, { key: current, at, digest }, []);
+    return true;
   }
 
-  remember({ key, at }: WindowReading, digest: string): void {
-    this.#table.put(this.batchIds, { key: batchKeyOf(key, at), at, digest }, []);
-  }
-
-  /**
-   * Adds a reading. Returns its window as a JSON list, or null if the window is not due.
-   * @throws TypeError if the step has no room for the reading
-   */
+  /** Adds a reading. Returns its window as a JSON list, or null if the window is not due. */
   enter(reading: WindowReading): string | null {
-    const { key, value, digest } = reading;
-    this.#offered.readings++;
-    this.#offered.bytes += bytesOf(value);
-    if (!this.#table.admits(this.step, reading, this.#bytesWith(this.step.windows.get(key)?.content, value)))
-      throw withSummary(new TypeError("the step has reached max_bytes; raise it, or lower max_idle_seconds"));
-    const window = this.#table.touch(this.step, reading);
-    this.#table.change(window, [value], digest);
-    window.count++;
+    this.#entered.readings++;
+    this.#entered.bytes += bytesOf(reading.value);
+    const window = this.#table.enter(this.step, reading, [reading.value]);
     window.number = reading.number;
     const { content, count } = window;
     const values = content.snapshot();
@@ -99,25 +114,18 @@ export class SlidingWindows implements WindowKind<LastReadings> {
     return isDue ? `[${values.join(",")}]` : null;
   }
 
-  /** The {@link reservedBytes} of a window after a further reading. */
-  #bytesWith(content: LastReadings | undefined, value: string): number {
-    const [values, bytes] = [content?.snapshot() ?? [], (content?.bytes ?? 0) + bytesOf(value)];
-    if (values.length < this.#length) return this.#bytesWhenFull(bytes, values.length + 1);
-    return this.#bytesWhenFull(bytes - bytesOf(values[0] ?? ""), this.#length);
-  }
-
-  #bytesWhenFull(bytes: number, readings: number): number {
-    return Math.ceil((bytes * this.#length) / Math.max(1, readings)) + this.step.idsMax * idCharacters;
+  /** Makes a dead letter of the readings that no result has had. */
+  #abandon({ key, at, number, unwritten, content }: Window<LastReadings>, reason: string): void {
+    if (unwritten === 0) return;
+    const readings = content.snapshot().slice(-unwritten).join(",");
+    const payload = `{"key":${localName(withoutRetries(key))},"window":[${readings}]}`;
+    this.#table.abandon({ head: bareHeadOf(number, key), payload, at, reason });
   }
 }
 
 /** The key of a device, from the key of its window or of its window of retries. */
 export function withoutRetries(key: string): string {
   return key.endsWith(retriesSuffix) ? key.slice(0, -retriesSuffix.length) : key;
-}
-
-function batchKeyOf(key: string, at: number): string {
-  return `${key} ${Math.floor(at / batchMemory.milliseconds)}`;
 }
 
 /** True if the window already has a reading that arrived later. */

@@ -7,7 +7,7 @@ import { publicationOf } from "../steps/flow-trial.ts";
 
 it("by default, windows take only a small share of a container's memory", async (t) => {
   t.mock.method(process, "constrainedMemory", () => 64_000_000);
-  const steps = new FlowSteps([{ window: { length: 1, value: "text" } }], {});
+  const steps = new FlowSteps([{ window: { length: 10, value: "text" } }], {});
   const reading = {
     payload: Buffer.alloc(5000, "x"),
     qos: 0,

@@ -10,8 +10,8 @@ import { originOf } from "../steps/derived-ids.ts";
 import type { StepFailure } from "../steps/module-results.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { problemIn } from "../steps/unparsable.ts";
-import type { ClosedWindow } from "./closed-window.ts";
-import { KeyVersions } from "./key-versions.ts";
+import type { AbandonedWindow, ClosedWindow } from "./closed-window.ts";
+import { type KeySource, KeyVersions } from "./key-versions.ts";
 import { LatestResults, type ResultState } from "./latest-results.ts";
 import { PeriodBounds } from "./period-bounds.ts";
 import { ReadingCheck } from "./reading-check.ts";
@@ -30,18 +30,17 @@ const defaults = {
   latenessSecondsMax: 900,
 } as const;
 
-/** Limits of one window and of a key or id, in JSON, so that one device cannot take the memory of all others. */
+/** Limits of one window and of a key or id, in JSON, so that one device cannot evict the windows of all others. */
 const [windowCharactersMax, nameCharactersMax] = [1_000_000, 1000];
 
 const periodOfEarlierKey =
-  "its period began with an earlier key, which reads a variable that is gone; restore the variable, and retry";
+  "its period began with an earlier key, whose variable is gone or has changed; restore the variable, and retry";
 
 /** The flow around a step. */
 export interface WindowContext extends Pick<TimeWindowOptions, "followsDevice" | "position" | "startedAt"> {
   readonly table: WindowTable;
   readonly compile: (key: string, text: ExpressionText) => Expression;
-  /** Compiles the `key` of an earlier version of the flow. */
-  readonly compileEarlier: (text: string) => Expression;
+  readonly keySource: KeySource;
   /** Returns true if the sink replaces the row of a period with its next result. Valid once the flow is compiled. */
   readonly replacesRows: () => boolean;
   /** Adds the place of the step to an error. */
@@ -51,13 +50,14 @@ export interface WindowContext extends Pick<TimeWindowOptions, "followsDevice" |
 /** What a batch has done to the windows of a flow. */
 export interface WindowOutcome extends WindowChanges {
   readonly closed: readonly ClosedWindow[];
+  readonly abandoned: readonly AbandonedWindow[];
   /** No time window closes by itself before this time, in milliseconds since 1970. */
   readonly dueAt: number;
   readonly late: number;
   readonly duplicates: number;
   /** Readings whose `id` had no effect. */
   readonly uncompared: number;
-  /** The `max_bytes` that would hold all keys; 0 if no step has lacked memory. */
+  /** The `max_bytes` that would have prevented the evictions; 0 if there were none. */
   readonly bytesNeeded: number;
 }
 
@@ -91,7 +91,7 @@ export class WindowStep {
 
   /** @throws TypeError if an expression is invalid */
   constructor(definition: WindowDefinition, flow: WindowContext) {
-    const { table, compile, compileEarlier, replacesRows, located, ...context } = flow;
+    const { table, compile, keySource, replacesRows, located, ...context } = flow;
     this.#appends = () => !replacesRows() && definition.max_lateness_seconds === undefined;
     const { length = 1, seconds, stride = 1, key = "topic", value = "payload", id } = definition;
     const {
@@ -125,7 +125,7 @@ export class WindowStep {
             horizonMilliseconds: latenessSeconds * 1000,
           });
     this.#results = seconds === undefined ? null : new LatestResults(table, bytesMax, context.position);
-    this.#keyVersions = seconds === undefined ? null : new KeyVersions(table, String(key), compileEarlier);
+    this.#keyVersions = seconds === undefined ? null : new KeyVersions(table, this.#key, keySource);
   }
 
   /** Ends a batch for all `window` steps of a flow. @param time see `TimeWindows.closeSilent` */
@@ -148,6 +148,7 @@ export class WindowStep {
     return {
       ...table.takeChanges(),
       closed: timed.flatMap((windows) => windows.takeClosed()),
+      abandoned: table.takeAbandoned(),
       dueAt: Math.min(...timed.map(({ dueAt }) => dueAt)),
       late,
       duplicates,
@@ -291,14 +292,10 @@ export class WindowStep {
     }
     // The first result of that time window has already entered.
     if (source.result?.id !== source.result?.firstId) throw this.#lateError(reading);
-    if (identity?.kind === "timed" && this.#windows.isCopy(reading, identity.digest)) return this.#skipCopy();
+    if (identity?.kind === "timed" && !this.#windows.remember(reading, identity.digest)) return this.#skipCopy();
     const placed = this.#windows.place(reading);
     const retries = placed === reading ? null : this.#table.find(this.#step, placed);
-    if (retries !== null && isDuplicate(placed, id, retries)) return this.#skipCopy();
-    const json = this.#windows.enter(placed);
-    // Only now, because the retry of a reading that found no room is no copy.
-    if (identity?.kind === "timed") this.#windows.remember(reading, identity.digest);
-    return json;
+    return retries !== null && isDuplicate(placed, id, retries) ? this.#skipCopy() : this.#windows.enter(placed);
   }
 
   /** The digest that a copy of a reading has, at any `for_each` position. */

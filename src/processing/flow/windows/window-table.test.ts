@@ -6,8 +6,6 @@ import { qualified } from "../../../foundation/protocol/mod.ts";
 import { SlidingWindows } from "./sliding-windows.ts";
 import { type WindowLimits, WindowTable } from "./window-table.ts";
 
-const refused = "refused";
-
 /** A table with one step, which continues `log`. */
 function open(limits: Partial<WindowLimits & { length: number; stride: number }>, log: string[] = [], step = "a") {
   const warnings: string[] = [];
@@ -28,12 +26,7 @@ function open(limits: Partial<WindowLimits & { length: number; stride: number }>
     enter(key: string, value: number, at = 0): string | null {
       const reading = { key, value: String(value), digest: "", at, number: 0 };
       table.find(windows.step, reading);
-      try {
-        return windows.enter(reading);
-      } catch (error) {
-        assert.match(String(error), /reached max_bytes/);
-        return refused;
-      }
+      return windows.enter(reading);
     },
     commit(): string[] {
       const { appended, dropped } = table.takeChanges();
@@ -73,7 +66,7 @@ it("an idle window starts again, and leaves the log", () => {
   assert.equal(open({}, windows.commit()).enter("gone", 2), null);
 });
 
-it("beyond max_bytes, new keys are refused with one warning, and all windows stay", () => {
+it("beyond max_bytes, the least recently used windows are evicted with one warning", () => {
   const windows = open({ bytesMax: 10_000 });
   windows.enter("steady", 0);
   for (let key = 1; key < 1000; key++) {
@@ -81,42 +74,8 @@ it("beyond max_bytes, new keys are refused with one warning, and all windows sta
     assert.equal(windows.enter("steady", key), `[${key - 1},${key}]`);
   }
   assert.ok(windows.commit().join("").length < 10_000);
-  assert.deepEqual([windows.enter("999", 2), windows.enter("1", 2), windows.warnings.length], [refused, "[1,2]", 1]);
+  assert.deepEqual([windows.enter("999", 2), windows.enter("1", 2), windows.warnings.length], ["[1,2]", null, 1]);
 });
-
-it("each admitted key of a fleet beyond max_bytes fills its window, although its readings vary in size", () => {
-  const windows = open({ bytesMax: 100_000, length: 50 });
-  const keys = Array.from({ length: 200 }, (_, key) => String(key));
-  const admitted = keys.filter((key) => windows.enter(key, 20) !== refused);
-  for (let round = 1; round < 49; round++) for (const key of keys) windows.enter(key, 20.25);
-  assert.ok(admitted.length > 40 && admitted.every((key) => windows.enter(key, 20)?.startsWith("[20,20.25") === true));
-});
-
-it("a reading that would grow the windows far beyond max_bytes is refused, and a smaller reading is not", () => {
-  const windows = open({ bytesMax: 10_000, length: 100 });
-  for (let round = 0; round < 100; round++) for (const key of ["x", "y"]) windows.enter(key, 1);
-  const results = Array.from({ length: 200 }, (_, index) => windows.enter("xy"[index % 2] ?? "", -1 / 3e6));
-  assert.deepEqual([results.includes(refused), windows.step.bytes <= 11_250], [true, true]);
-  assert.notEqual(windows.enter("x", 1), refused);
-});
-
-for (const [idleDays, isRefused] of [
-  [7, true],
-  [1, false],
-] as const) {
-  it(`half a year of keys that last a day, with room for three days and ${idleDays} idle days`, () => {
-    const [day, keysPerDay] = [86_400_000, 50];
-    const windows = open({ bytesMax: 3 * keysPerDay * 410, idleMillisecondsMax: idleDays * day });
-    const results = new Set<string | null>();
-    for (let key = 0; key < 180 * keysPerDay; key++) {
-      const at = (key * day) / keysPerDay;
-      windows.enter(String(key), 1, at);
-      results.add(windows.enter(String(key), 2, at));
-      windows.commit();
-    }
-    assert.deepEqual([...results], isRefused ? ["[1,2]", refused] : ["[1,2]"]);
-  });
-}
 
 it("a step that an edit brings back does not continue its old windows", () => {
   const first = open({});
@@ -144,7 +103,7 @@ it("an edit that empties the windows is logged once", () => {
   assert.deepEqual(open({}, edited.commit(), "b").warnings, []);
 });
 
-it("the size that a full step reports is enough for the full windows of the fleet", () => {
+it("the size that evictions report is enough for the full windows of the fleet", () => {
   const neededWith = (bytesMax: number, rounds: number): number => {
     const windows = open({ bytesMax, length: 10 });
     for (let index = 0; index < 5000 * rounds; index++) windows.enter(String(index % 5000), 20.5);
@@ -153,4 +112,13 @@ it("the size that a full step reports is enough for the full windows of the flee
   const needed = neededWith(100_000, 1);
   assert.equal(neededWith(needed, 10), 0);
   assert.ok(neededWith(needed / 3, 10) > 0);
+});
+
+it("an evicted window of version 0.8.0 leaves only the readings that no result has had", () => {
+  const table = new WindowTable(silentLogger);
+  const limits = { bytesMax: 100, idsMax: 0, idleMillisecondsMax: Infinity };
+  const windows = new SlidingWindows(table, "a", { ...limits, length: 3, stride: 3 });
+  table.restore([JSON.stringify([["set", "a", '"x"', 0, 4, ["2", "3", "4"], [], 4]])]);
+  windows.enter({ key: '"y"', value: "1", digest: "", at: 0, number: 5 });
+  assert.equal(table.takeAbandoned()[0]?.payload, '{"key":"x","window":[4]}');
 });

@@ -2,6 +2,7 @@
 // is dropped once the windows that begin in it have been written again, so no batch rewrites the whole table.
 import type { Logger } from "../../../foundation/base/mod.ts";
 import { tenantOf } from "../../../foundation/protocol/mod.ts";
+import type { AbandonedWindow } from "./closed-window.ts";
 import { KeyEstimate } from "./key-estimate.ts";
 import { digestsIn, idCharacters, storedIds } from "./recent-ids.ts";
 import { bytesOf, type WindowContent } from "./window-content.ts";
@@ -31,9 +32,9 @@ export interface WindowKind<Content extends WindowContent> {
   shed?(window: Window<Content>, spareBytesMax: number): void;
   /** Called for a key that a move brings, and that the flow has too. Default: the moved window is dropped. */
   merge?(moved: Window<Content>, own: Window<Content>): void;
-  /** The memory that is set aside for the content and the ids of a window. Absent: the memory that they take. */
-  reservedBytes?(window: Window<Content>): number;
-  /** Estimates the memory of the full contents of so many keys. Absent: a lack of memory is not reported. */
+  /** The `unwritten` of a window that an earlier version has stored. Default: all its readings. */
+  unwrittenAfter?(count: number): number;
+  /** Estimates the memory of the full contents of so many keys. Absent: evictions are not reported. */
   bytesFor?(keys: number): number;
 }
 
@@ -76,7 +77,7 @@ export interface StepWindows<Content extends WindowContent = WindowContent> exte
   exemptBytes: number;
   /** The windows that have `spareBytes`. */
   readonly withSpare: Set<Window<Content>>;
-  /** All keys since the step first lacked memory; null until then. */
+  /** All keys since the first eviction; null before it. */
   keys: KeyEstimate | null;
 }
 
@@ -111,9 +112,6 @@ const slackCharacters = 64 * 1024;
 /** The records of a step get this share of its `max_bytes` in addition. */
 const recordsShare = { divisor: 8, bytesMin: 1_000_000 } as const;
 
-/** A step that admits no further key lets its windows grow by this factor, because readings vary in size. */
-const growthFactor = 1.125;
-
 const warningMilliseconds = 60_000;
 
 /** The windows of all `window` steps of a flow. */
@@ -124,8 +122,9 @@ export class WindowTable {
   #logCharacters = 0;
   /** What each window has received since the last batch. */
   readonly #changed = new Map<Window, { readonly changes: unknown[]; ids: string }>();
-  /** The steps that have lacked memory since the last batch. */
+  /** The steps that have evicted windows since the last batch. */
   readonly #overfull = new Set<StepWindows>();
+  readonly #abandoned: AbandonedWindow[] = [];
   #deleted: Entry[] = [];
   #latest = -Infinity;
   #warnedAt = -Infinity;
@@ -220,22 +219,6 @@ export class WindowTable {
     return null;
   }
 
-  /**
-   * Returns false, and notes the lack of memory, if a reading does not fit unless a window is evicted.
-   * @param reservedBytes see `WindowKind.reservedBytes`, for the key's window with the reading
-   */
-  admits(step: StepWindows, { key, at }: WindowReading, reservedBytes: number): boolean {
-    this.#latest = at;
-    const known = step.windows.get(key);
-    const addedBytes = windowOverheadBytes + bytesOf(key) + reservedBytes - (known?.bytes ?? 0);
-    const bytesMax = known === undefined ? step.bytesMax : growthFactor * step.bytesMax;
-    if (step.bytes + addedBytes > bytesMax) this.#releaseIdle(step);
-    if (addedBytes <= 0 || step.bytes + addedBytes <= bytesMax) return true;
-    this.#noteShortage(step);
-    step.keys?.add(key);
-    return false;
-  }
-
   /** Adds a reading, as changes of the content of its key, and makes room for it. */
   enter<Content extends WindowContent>(
     step: StepWindows<Content>,
@@ -290,11 +273,21 @@ export class WindowTable {
     if (window.origin !== null) this.#deleted.push(["delete", window.step.name, window.key]);
   }
 
+  /** Makes a dead letter of a window that the caller deletes in the same batch. */
+  abandon(window: AbandonedWindow): void {
+    this.#abandoned.push(window);
+  }
+
+  /** Call after {@link takeChanges}, which may release further windows. */
+  takeAbandoned(): readonly AbandonedWindow[] {
+    return this.#abandoned.splice(0);
+  }
+
   forgetTenant(step: StepWindows, tenant: string): void {
     for (const window of step.windows.values()) if (tenantOf(window.key) === tenant) this.delete(window);
   }
 
-  /** Returns the `max_bytes` that would hold all keys, or 0 if no step has lacked memory since the last call. */
+  /** Returns the `max_bytes` that would hold all keys, or 0 if no window has been evicted since the last call. */
   takeBytesNeeded(): number {
     let neededBytes = 0;
     for (const { keys, kind, windows, idsMax, bytesMax } of this.#overfull) {
@@ -308,7 +301,7 @@ export class WindowTable {
     this.#overfull.clear();
     if (neededBytes > 0 && Math.abs(this.#latest - this.#warnedAt) >= warningMilliseconds) {
       this.#warnedAt = this.#latest;
-      this.#logger.warn("flow windows exceed max_bytes; results are missing until it is raised", { neededBytes });
+      this.#logger.warn("flow windows exceed max_bytes; evicting the least recently used windows", { neededBytes });
     }
     return neededBytes;
   }
@@ -317,7 +310,10 @@ export class WindowTable {
   takeChanges(): WindowChanges {
     let charactersMax = slackCharacters;
     for (const step of this.#steps.values()) {
-      this.#releaseIdle(step);
+      for (const window of step.windows.values()) {
+        if (this.#latest - window.at <= step.idleMillisecondsMax) break;
+        this.#release(window, "idle");
+      }
       // Closed windows rarely change, so a log of their size would rewrite them after every few readings.
       const roomBytes = step.withSpare.size === 0 ? 0 : Math.min(step.bytes, Math.max(0, step.bytesMax - step.bytes));
       charactersMax += step.bytes + step.exemptBytes + roomBytes;
@@ -392,23 +388,12 @@ export class WindowTable {
     this.#logger.warn("flow windows reach max_bytes; closed windows take corrections for less than their horizon");
   }
 
-  #noteShortage(step: StepWindows): void {
-    if (step.kind.bytesFor === undefined) return;
-    this.#overfull.add(step);
-    if (step.keys !== null) return;
-    step.keys = new KeyEstimate();
-    for (const key of step.windows.keys()) step.keys.add(key);
-  }
-
-  #releaseIdle(step: StepWindows): void {
-    for (const window of step.windows.values()) {
-      if (this.#latest - window.at <= step.idleMillisecondsMax) break;
-      this.#release(window, "idle");
-    }
-  }
-
   #evict(step: StepWindows, newest: Window): void {
-    this.#noteShortage(step);
+    if (step.kind.bytesFor !== undefined) this.#overfull.add(step);
+    if (step.kind.bytesFor !== undefined && step.keys === null) {
+      step.keys = new KeyEstimate();
+      for (const key of step.windows.keys()) step.keys.add(key);
+    }
     for (const window of step.windows.values()) {
       if (step.bytes <= 0.99 * step.bytesMax || window === newest) break;
       if (step.kind.mustStay?.(window) !== true) this.#release(window, "evicted");
@@ -425,12 +410,12 @@ function replay(step: StepWindows, entry: Entry, record: LogRecord | null): void
   const known = step.windows.get(entry[2]);
   if (entry[0] !== "add" && known !== undefined) removeWindow(known);
   if (entry[0] === "delete" || entry[0] === "deleteTenant") return;
-  const [action, , key, at, count, changes, ids, number = Number.MAX_SAFE_INTEGER, unwritten = count] = entry;
+  const [action, , key, at, count, changes, ids, number = Number.MAX_SAFE_INTEGER, unwritten] = entry;
   const window = action === "set" ? createWindow(step, key) : known;
   if (window === undefined) return;
   if (action === "set" && record !== null) setOrigin(window, record);
   update(window, changes, digestsIn(ids));
-  Object.assign(window, { at, count, number, unwritten });
+  Object.assign(window, { at, count, number, unwritten: unwritten ?? step.kind.unwrittenAfter?.(count) ?? count });
 }
 
 function emptyStep<Content extends WindowContent>(
@@ -476,8 +461,7 @@ function update(window: Window, changes: readonly unknown[], digests: string): v
   const { step, content, key } = window;
   for (const change of changes) content.apply(change as never);
   if (digests !== "" && step.idsMax > 0) window.ids = (window.ids + digests).slice(-step.idsMax * idCharacters);
-  const ownBytes = step.kind.reservedBytes?.(window) ?? window.ids.length + content.bytes;
-  const bytes = windowOverheadBytes + bytesOf(key) + ownBytes;
+  const bytes = windowOverheadBytes + bytesOf(key) + window.ids.length + content.bytes;
   step.bytes += bytes - window.bytes;
   window.bytes = bytes;
   step.exemptBytes += content.exemptBytes - window.exemptBytes;
