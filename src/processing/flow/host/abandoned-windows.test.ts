@@ -66,6 +66,23 @@ describe("windows with length beyond max_bytes", () => {
   });
 });
 
+describe("the incomplete window of an idle key", () => {
+  const week = 7 * 86_400;
+  for (const [name, limit, seconds, results, letters] of [
+    ["continues within a week", {}, week - 60, [[1, 2, 3]], []],
+    ["is a dead letter after a week", {}, week + 60, [[3, 4, 5]], [[1, 2]]],
+    ["is discarded if the flow sets max_idle_seconds", { max_idle_seconds: 30 }, 60, [[3, 4, 5]], []],
+  ] as const) {
+    it(name, async () => {
+      await using setup = new WindowedFlow([{ window: { length: 3, stride: 3, ...limit } }]);
+      await setup.send([1, 2], "a");
+      await setup.broker.advance(seconds);
+      await setup.send([3, 4, 5], "a");
+      assert.deepEqual([setup.results, (await lettersOf(setup)).map(({ window }) => window)], [results, letters]);
+    });
+  }
+});
+
 describe("a silence step beyond max_bytes", () => {
   const steps = [{ silence: { seconds: 20, max_bytes: 10_000 } }];
 

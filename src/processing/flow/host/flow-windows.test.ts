@@ -133,7 +133,10 @@ describe("a window of a length", () => {
     assert.deepEqual(await letters(), ['{"key":"a","window":[3]}']);
     await setup.broker.advance(8 * 86_400);
     await setup.send([[6]]);
-    assert.deepEqual(await letters(), ['{"key":"a","window":[3]}', '{"key":"a","window":[1]}']);
+    assert.deepEqual(
+      await letters(),
+      [3, 5, 1].map((reading) => `{"key":"a","window":[${reading}]}`),
+    );
   });
 });
 

@@ -21,8 +21,17 @@ const retriesSuffix = " retries";
 
 const reasons = {
   evicted: "window: evicted before these readings had a result; raise max_bytes",
+  idle: "window: its key was idle before these readings had a result; set max_idle_seconds to discard such readings",
   retries: "window: these retried or moved readings did not fill a window",
 } as const;
+
+/** Options of {@link SlidingWindows}. */
+export interface SlidingOptions extends WindowLimits {
+  readonly length: number;
+  readonly stride: number;
+  /** True if the flow sets `max_idle_seconds`, and so asks to discard the readings before a longer gap. */
+  readonly discardsIdle?: boolean;
+}
 
 /** The windows of a step with `length`. */
 export class SlidingWindows implements WindowKind<LastReadings> {
@@ -32,16 +41,18 @@ export class SlidingWindows implements WindowKind<LastReadings> {
   readonly #table: WindowTable;
   readonly #length: number;
   readonly #stride: number;
+  readonly #discardsIdle: boolean;
   readonly #entered = { readings: 0, bytes: 0 };
 
   constructor(
     table: WindowTable,
     identity: string,
-    { length, stride, ...limits }: WindowLimits & { readonly length: number; readonly stride: number },
+    { length, stride, discardsIdle = false, ...limits }: SlidingOptions,
   ) {
     this.#table = table;
     this.#length = length;
     this.#stride = stride;
+    this.#discardsIdle = discardsIdle;
     this.step = table.addStep(identity, limits, this);
     const kind = { create: () => new LastReadings(0) };
     const { idsMax, milliseconds } = batchMemory;
@@ -53,10 +64,10 @@ export class SlidingWindows implements WindowKind<LastReadings> {
     return new LastReadings(this.#length);
   }
 
-  /** An idle key starts again, as `max_idle_seconds` states. Retried readings return to the dead letters. */
   release(window: Window<LastReadings>, cause: ReleaseCause): void {
     if (cause === "evicted") this.#abandon(window, reasons.evicted);
     else if (window.key.endsWith(retriesSuffix)) this.#abandon(window, reasons.retries);
+    else if (!this.#discardsIdle) this.#abandon(window, reasons.idle);
   }
 
   unwrittenAfter(count: number): number {

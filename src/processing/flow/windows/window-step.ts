@@ -111,9 +111,10 @@ export class WindowStep {
     const idsMax = id === undefined ? 0 : (definition.max_resent_readings ?? Math.max(idsMin, length));
     this.#hasResendBound = definition.max_resent_readings !== undefined;
     const limits = { bytesMax, idsMax, idleMillisecondsMax: idleSeconds * 1000 };
+    const discardsIdle = definition.max_idle_seconds !== undefined;
     this.#windows =
       seconds === undefined
-        ? new SlidingWindows(table, identity, { ...limits, length, stride })
+        ? new SlidingWindows(table, identity, { ...limits, length, stride, discardsIdle })
         : new TimeWindows(table, {
             ...limits,
             ...context,
