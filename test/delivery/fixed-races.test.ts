@@ -249,3 +249,18 @@ test("a refused 3.1.1 client that has disconnected loses no QoS 0 message that w
     open,
   ]);
 });
+
+test("a client does not resume a session without an expiry interval that a shard's crash has ended", async () => {
+  const will = { topic: "t/1", qos: 1 };
+  await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 2_020_235 }, [
+    ...subscriber("a", "#", { shard: 0 }),
+    { do: "crashShard" },
+    connect("a", { will }),
+    connect("a", { expirySeconds: 0, will }),
+    run(5),
+    { do: "crashShard" },
+    connect("p", { shard: 1 }),
+    publish("t/0", { qos: 2 }),
+    connect("a", { shard: 0 }),
+  ]);
+});

@@ -370,7 +370,9 @@ export class SessionRegistry {
   /** Detaches the client's session from any previous connection. Returns null if there is no session to resume. */
   #takeOver(clientId: string, cleanStart: boolean, cause: DiscardCause = "clean_start"): Session | null {
     const old = this.get(clientId);
-    if (old !== null && this.#context.loop.wheel.now >= Math.min(old.endsAt, old.willAt)) {
+    // A restored session without an expiry interval queues nothing, and only waits for its will to be published.
+    const hasEnded = old?.expirySeconds === 0 && old.endsAt < Infinity;
+    if (old !== null && (hasEnded || this.#context.loop.wheel.now >= Math.min(old.endsAt, old.willAt))) {
       // After a restart, the client may reconnect before the timer wheel has fired an overdue timer.
       old.unschedule();
       this.#onTimer(old);
