@@ -1,6 +1,6 @@
 // Finds the subscriptions that other access rules would cut off, before these rules are saved.
 import { destinationFilters } from "../../foundation/config/mod.ts";
-import { localName, tenantOf, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
+import { filterText, localName, tenantOf, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
 import { clientStatusOf } from "../../mqtt/connection/mod.ts";
 import { isReservation, type Session } from "../../mqtt/session/mod.ts";
 import type { AccessQuestion, Principal } from "../../security/authentication/mod.ts";
@@ -33,6 +33,7 @@ const anyLevel = "\u{f8ff}";
 /** Compares the current rules with `text` for each subscription of this shard. */
 export async function findCutOffs(shard: OperationShard, { text }: { readonly text: string }): Promise<CutOffs> {
   const { authorizer, sessions } = shard.context.dependencies;
+  const { refusedSubscriptions } = shard.context.statistics;
   const trial = await authorizer.withRules?.(text);
   const items: CutOff[] = [];
   let total = 0;
@@ -45,10 +46,14 @@ export async function findCutOffs(shard: OperationShard, { text }: { readonly te
     const { clientId, tenant, identity } = principal;
     const isLost = (question: AccessQuestion): boolean =>
       !trial.explain(principal, question).allowed && authorizer.explain(principal, question).allowed;
-    for (const { node } of session.subscriptions) {
+    for (const { node, group, isAssigned } of session.subscriptions) {
       const filter = localName(node.filter);
       const addressed = streams && (consumers?.resolveAddress(streams, tenant, filter) ?? null);
-      if (isReservation(filter) || !questionsOf(filter, addressed).some(isLost) || ++total > itemsMax) continue;
+      // The client needs no right to a subscription that the broker has made, unless it names a stream or queue.
+      const name = filterText({ filter, shareName: group?.shareName ?? null });
+      const isExempt = addressed === null && (isAssigned || refusedSubscriptions.isExempt(session, name));
+      const questions = questionsOf(filter, addressed).filter(({ action }) => !isExempt || action !== "subscribe");
+      if (isReservation(filter) || !questions.some(isLost) || ++total > itemsMax) continue;
       items.push({ clientId, ...(tenant === undefined ? {} : { tenant }), userName: identity.userName, filter });
     }
   });

@@ -141,3 +141,15 @@ for (const shards of [1, 2]) {
     assert.equal(await topicsOf(await site.logIn("ann", session), 3), "kept kept kept");
   });
 }
+
+scenario("deny subscribe is not said to cut off a subscription that the broker has made", async () => {
+  await using site = new ClosedSite();
+  const hooks = [{ module: "akasa:auto-subscribe", options: { subscriptions: [{ filter: "automatic", qos: 1 }] } }];
+  await openWithRules(site, "allow all #\n", { hooks });
+  await (await site.logIn("ann", session)).client.subscribeAsync("own");
+  await site.broker.subscribeClient("c", "assigned", { qos: 1 });
+  const cutOffBy = async (text: string): Promise<string[]> =>
+    (await site.broker.call("accessCutOffs", { text })).items.map(({ filter }) => filter).toSorted();
+  assert.deepEqual(await cutOffBy("deny subscribe #\nallow all #\n"), ["own"]);
+  assert.deepEqual(await cutOffBy("deny all #\n"), ["assigned", "automatic", "own"]);
+});
