@@ -9,6 +9,7 @@ import {
   ReasonCode,
   type TopicFilter,
 } from "../../../foundation/protocol/mod.ts";
+import type { Decision } from "../../../security/authentication/mod.ts";
 import { decodeLastConnection, lostFilterOf, lostUser } from "../../../storage/store/mod.ts";
 import { accessLossOf, type DeniedFilter, isReservation, type Session } from "../../session/mod.ts";
 import { ConnectRefused } from "../close.ts";
@@ -73,7 +74,7 @@ function* findWithdrawn(
     });
     for (const { filter, pending } of checks) {
       hasWaited ||= pending instanceof Promise;
-      const decision = yield* resultOf(pending);
+      const decision = yield* verdictOf(connection, pending);
       if (decision.allowed) continue;
       if (decision.missingVerdict === "unclear") refuseForNow(decision.reason);
       if (decision.isTemporary === true) isOutage = true;
@@ -87,6 +88,13 @@ function* findWithdrawn(
   return current !== null && isForeign(current, connection)
     ? yield* checkResume(connection, clientId, reclaim)
     : withdrawn;
+}
+
+/** Each verdict restarts the connect timeout, which would otherwise lock out a client with many subscriptions. */
+function* verdictOf(connection: Connection, pending: Decision | Promise<Decision>): PacketSteps<Decision> {
+  const decision = yield* resultOf(pending);
+  if (pending instanceof Promise) connection.input.expireIn(connection.limits.connectTimeoutMilliseconds);
+  return decision;
 }
 
 function refuseForNow(reason: string): never {
@@ -122,7 +130,7 @@ function* askForConsent(
       if (!decisions.has(filter)) {
         const pending = decideSubscribe(connection, target, qos);
         hasWaited ||= pending instanceof Promise;
-        const decision = yield* resultOf(pending);
+        const decision = yield* verdictOf(connection, pending);
         if (!decision.allowed && isInconclusive(decision)) refuseForNow(decision.reason);
         decisions.set(filter, decision.allowed ? null : decision.reason);
       }
