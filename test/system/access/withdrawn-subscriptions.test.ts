@@ -153,3 +153,18 @@ scenario("deny subscribe is not said to cut off a subscription that the broker h
   assert.deepEqual(await cutOffBy("deny subscribe #\nallow all #\n"), ["own"]);
   assert.deepEqual(await cutOffBy("deny all #\n"), ["assigned", "automatic", "own"]);
 });
+
+scenario("the queued messages of a removed subscription count as lost", async () => {
+  await using site = new ClosedSite();
+  await openWithRules(site, "allow all #\n", {});
+  await subscribeAndLeave(site, ["kept", "lost"]);
+  await publish(site, "lost", "lost", "lost", "kept");
+  await site.broker.stop();
+  await openWithRules(site, "deny subscribe lost\nallow all #\n", {});
+  assert.equal(await topicsOf(await site.logIn("ann", session), 1), "kept");
+  const { items } = await site.broker.call("losses", {});
+  assert.deepEqual(
+    items.map(({ problem, count }) => [problem, count]),
+    [["subscriptionDenied", 3]],
+  );
+});

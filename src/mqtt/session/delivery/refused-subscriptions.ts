@@ -3,6 +3,7 @@
 import {
   filterText,
   localName,
+  parseFilter,
   type TopicFilter,
   topicMatches,
   type TopicName,
@@ -57,6 +58,8 @@ export class RefusedSubscriptions {
   readonly #reminded = new Set<string>();
   /** The filters that `afterConnect` hooks have given a session. The store does not mark them. */
   readonly #loginFilters = new WeakMap<Subscribed, Set<string>>();
+  /** The filters that resumed sessions have lost, without their tenants. Their queued messages are withheld later. */
+  readonly #removed = new WeakMap<Subscribed, Map<TopicFilter, LossCause>>();
   #remindedAt = 0;
 
   constructor(losses: LossTable) {
@@ -92,11 +95,20 @@ export class RefusedSubscriptions {
       if (topicMatches(filter, topic))
         return this.#losses.open(session.tenant?.name, cause).add(session.clientId, topic, 1);
     }
+    const removed = this.#removed.get(session);
+    if (removed === undefined || topic === null) return;
+    for (const [filter, cause] of removed) {
+      if (topicMatches(filter, localName(topic)))
+        return this.#losses.open(session.tenant?.name, cause).add(session.clientId, topic, 1);
+    }
   }
 
   /** Call when a resumed session has lost a subscription. Its client believes that the session is intact. */
   dropped(session: Subscribed, filter: string, cause: LossCause): void {
     this.#losses.open(session.tenant?.name, cause).add(session.clientId, filter, 0);
+    const removed = this.#removed.get(session) ?? new Map<TopicFilter, LossCause>();
+    const target = parseFilter(filter);
+    if (target !== null) this.#removed.set(session, removed.set(target.filter, cause));
   }
 
   /** Checks the known clients again once a minute, because a shared group skips a denied member without a drop. */
