@@ -18,6 +18,10 @@ export class DepartedConnections {
   /** Connections that still have their session, but are not counted among their tenant's clients. */
   readonly #uncounted = new Set<Connection>();
 
+  get size(): number {
+    return this.#connections.size;
+  }
+
   /** Adds a connection with the input that it has buffered. Returns false if there is no room. */
   add(connection: Connection): boolean {
     if (this.#connections.has(connection)) return true;

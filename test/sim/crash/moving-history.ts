@@ -136,6 +136,10 @@ class History {
         assert.fail(`${otherwise}: ${clients.join(", ")}`);
       }
       await this.#cluster.pass();
+      // The rest of a replaced connection's input ends after a quiet time. Nothing else may need a timer.
+      const { shards: all, clock } = this.#cluster;
+      if (all.some(({ context }, shard) => !this.#cluster.hasCrashed(shard) && context.departed.size > 0))
+        clock.advance(1);
     }
   }
 }
