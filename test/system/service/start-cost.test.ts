@@ -71,7 +71,7 @@ it("a broker that only speaks MQTT over TCP starts without the code for anything
   };
   assert.deepEqual(
     Object.keys(dependencies).filter((name) => packages.has(name)),
-    ["commander"],
+    ["commander", "lru-cache"],
   );
   const urls = new Set(loaded);
   for (const pattern of optionalFeatures) {
