@@ -5,8 +5,8 @@ const delayMillisecondsMin = 1000;
 const delayMillisecondsMax = 60_000;
 
 /**
- * Decides when a shard's losses are stored: a new entry at once, and its counts with a backoff, so that a continuous
- * loss causes one write per minute. A crash loses the counts since the last write.
+ * Decides when a shard's losses are stored: a new entry immediately, and its counts with a backoff, so that a
+ * continuous loss causes one write per minute. A crash loses the counts since the last write.
  */
 export class SaveSchedule {
   readonly #clock: Pick<Clock, "now" | "after">;
