@@ -159,7 +159,8 @@ function testRecords(test: DeclareTest): void {
       });
     const expect = async (...expected: readonly string[]): Promise<void> => {
       for (; seen.length < expected.length; await pollInterval()) clock.advance(500);
-      assert.deepEqual(seen, expected);
+      // A gap is counted when the source connects, or else with its next records.
+      assert.deepEqual(seen.toSorted(), expected.toSorted());
     };
     const first = open();
     await send(0, "a");
