@@ -50,7 +50,7 @@ async function upgradeFrom(commit: string, version: string): Promise<void> {
       join(machines.logs, "node-0.yaml"),
     ];
     const { errors } = await run("/usr/bin/env", ["-u", "AKASA_DURABILITY", ...argv], { within: 120_000 }).finished;
-    assert.match(errors, /upgrade Akasa on all nodes first/);
+    assert.match(errors, /nothing was changed/);
   }
 
   await machines.end(0, "node", "SIGTERM");
