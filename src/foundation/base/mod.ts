@@ -150,3 +150,4 @@ export { afterIdleTime, runningWrites } from "./time/running-writes.ts";
 export { withCurrentKeys } from "./files/stored-keys.ts";
 export { crc32c, crcOfWords, crcTables } from "./crc.ts";
 export { asciiJson, escapedJson } from "./text/ascii-json.ts";
+export { holdProcess, keepProcessAlive } from "./time/hold-process.ts";

@@ -11,8 +11,8 @@ import {
   randomToken,
   stateFolderOf,
   withoutSystemEntries,
+  keepProcessAlive,
 } from "../../../foundation/base/mod.ts";
-import { keepProcessAlive } from "../node/retry.ts";
 import { digestOf } from "./document.ts";
 import { readIfPresent } from "./document-disk.ts";
 import { differenceOf, type LineDifference } from "./entries.ts";

@@ -1,11 +1,11 @@
 // The rolling upgrade of the managed etcd: one minor version at a time, and one member at a time. The command posts an
 // order in etcd, and the node that it names restarts its member. Every intermediate state is one that etcd supports.
-import { AkasaError, type Clock, errorDetail } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, errorDetail, holdProcess } from "../../../foundation/base/mod.ts";
 import { type ClusterConfig, etcdUrls, memberOf } from "../../../foundation/config/mod.ts";
 import { readClusterTls } from "../node/cluster-connection.ts";
 import { readClusterState } from "../node/membership.ts";
 import { memberNames } from "../node/witness.ts";
-import { holdProcess, retryFor } from "../node/retry.ts";
+import { retryFor } from "../node/retry.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { encoded, putOf, readKeys, transact, unchangedSince, upgradeKey, valueOf } from "./etcd-keys.ts";
 import { clientUrlsOf, listMembers } from "./etcd-members.ts";

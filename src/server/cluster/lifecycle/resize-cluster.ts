@@ -1,6 +1,6 @@
 // Makes the membership of a running cluster match `cluster.nodes`. Writes to etcd with the credentials of a node, so
 // that a deployment tool needs no API key.
-import { AkasaError, type Clock, errorDetail } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, errorDetail, holdProcess } from "../../../foundation/base/mod.ts";
 import { type ClusterConfig, memberOf, nodeName } from "../../../foundation/config/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { clientUrlsOf, listMembers, peerUrlOf } from "../etcd/etcd-members.ts";
@@ -9,7 +9,7 @@ import { etcdClientOf, readClusterTls } from "../node/cluster-connection.ts";
 import { isLive } from "../node/incarnation.ts";
 import { type ClusterState, readClusterState, replicasIn } from "../node/membership.ts";
 import { addToNodeList, namesOf, removeFromNodeList } from "../node/node-list.ts";
-import { holdProcess, retryFor } from "../node/retry.ts";
+import { retryFor } from "../node/retry.ts";
 
 /** Options of {@link resizeCluster}. */
 export interface ResizeOptions {

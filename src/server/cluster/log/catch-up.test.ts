@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLogger, systemClock } from "../../../foundation/base/mod.ts";
+import { silentLogger, systemClock, keepProcessAlive } from "../../../foundation/base/mod.ts";
 import { KeySpace, sealValue } from "../../../../test/fixtures/store/stored-entries.ts";
 import { positionEvent } from "../../../storage/store/mod.ts";
 import { localNodeInfo } from "../node/node-info.ts";
 import type { ClusterState } from "../node/membership.ts";
 import { catchUp, type CatchUpDependencies } from "./catch-up.ts";
-import { keepProcessAlive } from "../node/retry.ts";
 
 const positionKey = Buffer.of(KeySpace.position);
 const event = positionEvent({ log: 1n, position: 1, lastSession: 0, lastBody: 0 });

@@ -7,6 +7,7 @@ import {
   type Logger,
   pause,
   withoutSystemEntries,
+  holdProcess,
 } from "../../../foundation/base/mod.ts";
 import { saveDocuments } from "../configuration/document-store.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
@@ -37,7 +38,6 @@ import {
 import { etcdClientOf, ownName, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
-import { holdProcess } from "../node/retry.ts";
 import { checkAlone, RecoveryEtcd } from "./recovery-etcd.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
 

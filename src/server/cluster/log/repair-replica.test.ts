@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Clock, ManualClock, silentLogger, systemClock } from "../../../foundation/base/mod.ts";
+import { type Clock, ManualClock, silentLogger, systemClock, keepProcessAlive } from "../../../foundation/base/mod.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { convertToLevelDb } from "../../../../test/fixtures/store/leveldb-folder.ts";
 import {
@@ -25,7 +25,6 @@ import {
 import type { ClusterState, SnapshotNeed } from "../node/membership.ts";
 import { localNodeInfo } from "../node/node-info.ts";
 import { ReplicaHealth } from "../node/replica-health.ts";
-import { keepProcessAlive } from "../node/retry.ts";
 import { repairReplica, salvagerIn } from "./repair-replica.ts";
 
 type Entry = StoreEntries[number];

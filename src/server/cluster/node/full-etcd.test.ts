@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLogger, systemClock } from "../../../foundation/base/mod.ts";
+import { silentLogger, systemClock, keepProcessAlive } from "../../../foundation/base/mod.ts";
 import { createConfig } from "../../../foundation/config/mod.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { DiskStore } from "../../../storage/store/mod.ts";
@@ -8,7 +8,6 @@ import { EtcdClient } from "../etcd/etcd-client.ts";
 import { waitForSpace } from "./full-etcd.ts";
 import { localNodeInfo } from "./node-info.ts";
 import { ReplicaHealth } from "./replica-health.ts";
-import { keepProcessAlive } from "./retry.ts";
 
 test("a node that was killed during a snapshot copy does not use that data while etcd is full", async () => {
   using folder = testFolder();

@@ -1,4 +1,4 @@
-import { AkasaError, type Clock, type Logger, pause } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, type Logger, pause, keepProcessAlive } from "../../../foundation/base/mod.ts";
 import { memberOf, nodeName, usesClusterCa } from "../../../foundation/config/mod.ts";
 import type { ClusterStatus } from "../../shard/mod.ts";
 import { ManagedEtcd } from "../etcd/managed-etcd.ts";
@@ -21,7 +21,7 @@ import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
 import { withKnownNodes } from "./known-nodes.ts";
 import { localNodeInfo } from "./node-info.ts";
 import { reportRefusal } from "./refusal.ts";
-import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
+import { retryUntilAvailable } from "./retry.ts";
 import type { WantedShards } from "./slot-homes.ts";
 
 /** Dependencies of a cluster node. */

@@ -77,19 +77,6 @@ export async function unlessStopped<T>(
   }
 }
 
-/** Keeps the process alive. The clock's timers do not, and a node without shards may have no other handle. */
-export function holdProcess(): Disposable {
-  const { port1: port } = new MessageChannel();
-  port.ref();
-  return { [Symbol.dispose]: () => port.close() };
-}
-
-/** Keeps the process alive during `run`; see {@link holdProcess}. */
-export async function keepProcessAlive<T>(run: () => Promise<T>): Promise<T> {
-  using _ = holdProcess();
-  return await run();
-}
-
 /** Waits for `work`, and meanwhile runs `step` at intervals. A failed step is tried again. */
 export async function repeatDuring(clock: Clock, work: Promise<void>, step: () => Promise<unknown>): Promise<void> {
   const ended = work.then(() => "ended" as const);

@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, keepProcessAlive } from "../../../foundation/base/mod.ts";
 import { nodeName } from "../../../foundation/config/mod.ts";
 import { DiskStore, type LogPosition } from "../../../storage/store/mod.ts";
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
@@ -21,7 +21,6 @@ import { etcdClientOf, ownName, readClusterTls } from "../node/cluster-connectio
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { readClusterState } from "../node/membership.ts";
 import { initialNodeList, type NodeList } from "../node/node-list.ts";
-import { keepProcessAlive } from "../node/retry.ts";
 import { beginRestore, checkRestoreTarget, commitRestore } from "./restore-folder.ts";
 
 /** Dependencies of {@link restoreCluster}. */
