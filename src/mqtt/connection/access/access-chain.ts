@@ -128,7 +128,7 @@ export function decideKeep(connection: Connection, target: FilterTarget, qos: Qo
   return ifAllowed(decision, () => askSubscribeHooks(connection, target, qos));
 }
 
-/** True for a denial that may be a mistake of the hook or service. It must not delete a subscription or a message. */
+/** True for a denial that an error of the hook or service may have caused. Such a denial never deletes data. */
 export function isInconclusive(decision: Decision): boolean {
   if (decision.allowed) return false;
   return decision.isTemporary === true || decision.isUnconfirmed === true || decision.missingVerdict === "unclear";
