@@ -20,19 +20,18 @@ function writesFor(lossAt: (second: number) => "first" | "further" | null, fails
   return writes;
 }
 
-test("a continuous loss is stored immediately, and then with a backoff up to a minute", () => {
+test("a continuous loss is stored immediately, and then every second", () => {
   assert.deepEqual(
     writesFor((second) => (second === 0 ? "first" : "further")),
-    [0, 2, 4, 8, 16, 32, 64, 124, 184, 244],
+    [0, ...Array.from({ length: 299 }, (_, index) => index + 2)],
   );
 });
 
-test("a new entry does not wait for the backoff of another entry", () => {
-  assert.ok(writesFor((second) => (second === 0 || second === 150 ? "first" : "further")).includes(150));
-});
-
-test("a loss after a quiet minute is stored after a second, and a quiet shard writes nothing", () => {
-  assert.deepEqual(writesFor((second) => (second < 64 || second === 200 ? "further" : null)).slice(-2), [123, 201]);
+test("a single further loss is stored after a second, and a quiet shard writes nothing", () => {
+  assert.deepEqual(
+    writesFor((second) => (second === 200 ? "further" : null)),
+    [201],
+  );
 });
 
 test("a loss during a failure of the store is stored after the failure", () => {

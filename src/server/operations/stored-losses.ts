@@ -58,7 +58,8 @@ export class StoredLosses {
       journal.begin();
       for (const [name, text] of texts) {
         this.#known.add(name);
-        retainState(this.#shard, recordTopicOf(name), text);
+        // A continuous loss changes its count every second, and an fsync for each change would wear an SD card.
+        retainState(this.#shard, recordTopicOf(name), text, text !== "" && retained.records.has(name) ? 0 : 1);
       }
       return null;
     });
