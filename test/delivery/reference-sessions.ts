@@ -42,7 +42,9 @@ export function sessionsOf(trace: Trace): Session[] {
   for (const connection of trace.connections.filter(isAccepted)) {
     const latest = lists.findLast(([first]) => first?.options.client === connection.options.client);
     // Otherwise the session that is present comes from a CONNECT whose CONNACK was lost.
-    const mayLast = latest?.some(({ options }) => options.expirySeconds > 0) === true;
+    const mayLast =
+      latest?.some(({ options }) => options.expirySeconds > 0) === true &&
+      endAfter(trace, latest.at(-1) as Connection).to >= connection.openedAt;
     if (connection.sessionPresent && latest !== undefined && mayLast) latest.push(connection);
     else lists.push([connection]);
   }
@@ -68,7 +70,9 @@ export function* checkSessions(trace: Trace): Generator<Violation> {
     const next = laterConnections(trace, connection).find(isAccepted);
     if (!isAccepted(connection) || next === undefined) continue;
     const end = endAfter(trace, connection);
-    if (next.sessionPresent && end.to < next.openedAt) yield { rule: "session-kept", detail };
+    // A CONNECT whose CONNACK was lost may have begun another session.
+    const isDirectSuccessor = laterConnections(trace, connection)[0] === next;
+    if (next.sessionPresent && end.to < next.openedAt && isDirectSuccessor) yield { rule: "session-kept", detail };
     if (!next.sessionPresent && end.from > next.acceptedAt) yield { rule: "session-lost", detail };
   }
   for (const change of trace.changes) {
@@ -100,7 +104,7 @@ function endAfter(trace: Trace, connection: Connection): Period {
   if (crashUndoesLongerExpiry(trace, connection)) from = earliestEnd(connection);
   for (const next of laterConnections(trace, connection)) {
     if (next.options.cleanStart === true) from = Math.min(from, next.openedAt);
-    if (isAccepted(next)) break;
+    if (isAccepted(next) || next.openedAt > to) break;
     // A CONNECT that got no response may have taken effect.
     from = Math.min(from, next.openedAt + Math.max(0, next.options.expirySeconds * 1000 - timerSlackMilliseconds));
     to = Infinity;
