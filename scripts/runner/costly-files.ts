@@ -21,6 +21,7 @@ export const costlyFiles: readonly string[] = [
   "src/integrations/http/http-driver.test.ts",
   "src/mqtt/connection/output/slow-client.test.ts",
   "src/mqtt/connection/publish/acknowledgements.test.ts",
+  "src/mqtt/connection/subscribe/replay-positions.test.ts",
   "src/mqtt/mesh/handoff/hasty-client.test.ts",
   "src/mqtt/mesh/handoff/interrupted-moves.test.ts",
   "src/mqtt/mesh/routing/live-forwarding.test.ts",

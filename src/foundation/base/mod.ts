@@ -79,7 +79,7 @@ export { readShared, type SharedText, updateShared } from "./text/shared-text.ts
 export { Semaphore } from "./time/semaphore.ts";
 export { freeBuffer, SpareBuffers } from "./memory/spare-buffers.ts";
 export { finishInSlices, finishNow, type Steps } from "./time/steps.ts";
-export { StripedMap, type StripedPage } from "./collections/striped-map.ts";
+export { keyPrecedes, StripedMap, type StripedPage } from "./collections/striped-map.ts";
 export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
 export { errorOfVersion, type FileFollower, refreshFiles, ShardFiles, shardFiles } from "./files/shard-files.ts";
 export {

@@ -90,4 +90,5 @@ export type { DeniedFilter, OpenRequest } from "./lifecycle/open-request.ts";
 export type { StoredName } from "./queue/outbox.ts";
 export { joinLosses, type Loss, type LossCause, type LossListener, lossProblems } from "./delivery/losses.ts";
 export { accessLossOf } from "./delivery/refused-subscriptions.ts";
+export type { ReplayPosition } from "./lifecycle/replay-position.ts";
 export { RestoreRoom } from "./lifecycle/restore-room.ts";

@@ -70,6 +70,8 @@ export interface SessionState {
   readonly messages: readonly SavedMessage[];
   /** See `QueuedWills.keys`. Absent if there are none. */
   readonly willKeys?: readonly string[];
+  /** See `ReplayPosition.records`. Absent if there are none. */
+  readonly replayRecords?: readonly string[];
   /** The identifier that the next message gets. */
   readonly nextPacketId: number;
   /** Null if the session is not stored. */

@@ -187,6 +187,7 @@ export class Session extends Mailbox implements Receiver {
     durable.describe(qos, retain, false);
     durable.record(context.storeOnly, publication, subscription, true);
     durable.cache(context.storeOnly, publication, this);
+    if (publication.qos === 2) context.replays.noteLive(this, publication, subscription);
     // A short queue fits in the client's window, so nothing passes it. A will for a whole fleet then needs no memory.
     if (durable.messages > smallWindowMessages && context.sessions.wills.mayBeWill(publication) && this.#mayWake)
       this.openWillIndex().add(willKey(publication), "will", durable.lastSequence, durable.loadedTo);

@@ -23,6 +23,7 @@ export function subscribeSession(
   kind: "plain" | "replays" = "plain",
 ): Subscription {
   const { target, options, identifier } = wanted;
+  const { replays } = session.context;
   let subscription = session.subscriptions.get(target);
   if (subscription === null) {
     subscription = session.context.router.subscribe(session, target, options, identifier);
@@ -33,9 +34,11 @@ export function subscribeSession(
     // Most clients subscribe again on every reconnect. The first record is committed, or SUBACK still waits for it.
     return subscription;
   } else {
+    // A replay below QoS 2 has no position, which at QoS 2 would mean that it has sent its QoS 2 messages.
+    if (subscription.qos < 2 && options.qos === 2 && replays.markOf(session, subscription) === "unfinished")
+      replays.begin(session, subscription);
     session.context.router.update(subscription, options, identifier);
   }
-  const { replays } = session.context;
   if (options.qos === 0) replays.set(session, subscription, "finished");
   else if (kind === "replays" && session.outlivesConnection) replays.set(session, subscription, "unfinished");
   const replay = replays.markOf(session, subscription);

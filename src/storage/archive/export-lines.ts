@@ -4,6 +4,7 @@ import {
   isFlowSession,
   lostConnection,
   Publication,
+  replayRecordPrefix,
   withoutMarks,
   type QueuedMessage,
   recordOfFilter,
@@ -163,6 +164,7 @@ class LineCollector implements ViewVisitor {
   }
 
   subscription(session: number, filter: string, storedOptions: number, identifier: number): void {
+    if (filter.startsWith(replayRecordPrefix)) return undefined;
     const options = withoutMarks(storedOptions);
     if (!isFlowSession(this.#clients.get(session) ?? "")) {
       return this.#add(session, (clientId) => ({ kind: "subscription", clientId, filter, options, identifier }));

@@ -1,5 +1,11 @@
 import { recordNameOf } from "../../foundation/protocol/mod.ts";
-import { isFlowSession, type Publication, type StoredDelayed, type ViewVisitor } from "../store/mod.ts";
+import {
+  isFlowSession,
+  type Publication,
+  replayRecordPrefix,
+  type StoredDelayed,
+  type ViewVisitor,
+} from "../store/mod.ts";
 import { type DestinationSummaries, summarizeDestinations } from "./inspect-destinations.ts";
 import { type FolderReports, readView, viewFolder } from "./open-folder.ts";
 
@@ -116,9 +122,9 @@ class FolderTotals implements ViewVisitor {
     this.#of(session).offlineSince = offlineSince > 0 ? this.#wallTimeOf(offlineSince) : null;
   }
 
-  subscription(session: number): void {
+  subscription(session: number, filter: string): void {
     const of = this.#of(session);
-    if (!isFlowSession(of.clientId)) of.subscriptions++;
+    if (!isFlowSession(of.clientId) && !filter.startsWith(replayRecordPrefix)) of.subscriptions++;
   }
 
   will(session: number): void {

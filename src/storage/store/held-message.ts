@@ -137,6 +137,11 @@ export function expires(message: HeldMessage | null): number {
   return message !== null && message.messageExpiryInterval >= 0 ? 1 : 0;
 }
 
+/** Returns true if the message exists and was published at QoS 2. */
+export function isQos2(message: HeldMessage | null): boolean {
+  return (typeof message === "string" ? message.charCodeAt(layout.bits) & PackedBit.qos : message?.qos) === 2;
+}
+
 /** Returns true if the message exists and has that publisher. */
 export function isPublishedBy(message: HeldMessage | null, publisherId: string): boolean {
   if (typeof message !== "string") return message?.publisherId === publisherId;

@@ -59,6 +59,7 @@ export {
   assignedBit,
   type ReplayMark,
   replayMarkOf,
+  replayRecordPrefix,
   withoutMarks,
   withReplayMark,
   sequenceGap,
@@ -79,7 +80,7 @@ export {
   Publication,
   type PublicationTopic,
 } from "./publication.ts";
-export type { RetainedCursor } from "./retained-tree.ts";
+export { type RetainedCursor, topicPrecedes } from "./retained-tree.ts";
 export {
   type RetainedTopic,
   type RetainedLimits,

@@ -1,7 +1,7 @@
 // The tree of topic levels in which the retained store keeps its messages, and the walks over that tree.
-import { type Branch, StripedMap } from "../../foundation/base/mod.ts";
+import { type Branch, keyPrecedes, StripedMap } from "../../foundation/base/mod.ts";
 import type { TopicName } from "../../foundation/protocol/mod.ts";
-import { type HeldMessage, unpacked } from "./held-message.ts";
+import { type HeldMessage, isQos2, unpacked } from "./held-message.ts";
 import type { MessageSlab } from "./message-slab.ts";
 import type { Publication } from "./publication.ts";
 import type { UndeliveredChanges } from "./undelivered-changes.ts";
@@ -94,6 +94,12 @@ export class LevelCursor implements RetainedCursor {
     return delivered.message === null ? null : unpacked(delivered.message, this.#slab);
   }
 
+  /** Like {@link next}, for a level with a message that another walk has found. */
+  read(level: Level): Publication | null {
+    this.#found = level;
+    return this.next(0);
+  }
+
   only(topic: TopicName): RetainedCursor {
     const cursor = new LevelCursor(this.#root, topic.split("/"), this.#lastNumber, this.#slab);
     cursor.undelivered = this.undelivered;
@@ -156,8 +162,51 @@ interface OpenLevel {
   ended: boolean;
 }
 
-/** Children fetched per lookup. */
-const childrenPerLookup = 100;
+/** Returns true if an {@link OrderedWalk} reaches `topic` before `other`. All shards and nodes agree on this order. */
+export function topicPrecedes(topic: string, other: string): boolean {
+  const [names, others] = [topic.split("/"), other.split("/")];
+  for (const [depth, otherName] of others.entries()) {
+    const name = names[depth];
+    if (name !== otherName) return name === undefined || keyPrecedes(name, otherName);
+  }
+  return false;
+}
+
+/** Children fetched per lookup. Each lookup scans a small table whole, so a long walk fetches more children. */
+const childrenPerLookup = { page: 100, replay: 2048 } as const;
+
+/** Walks over the QoS 2 messages that match a filter, in the order of {@link topicPrecedes}. */
+export class Qos2Cursor implements RetainedCursor {
+  readonly #walk: OrderedWalk;
+  readonly #reader: LevelCursor;
+  done = false;
+
+  /** @param reader reads the messages, and determines which of them are newer than the walk */
+  constructor(walk: OrderedWalk, reader: LevelCursor) {
+    this.#walk = walk;
+    this.#reader = reader;
+    walk.purpose = "replay";
+  }
+
+  get isNewer(): boolean {
+    return this.#reader.isNewer;
+  }
+
+  next(steps: number): Publication | null {
+    // The last delivered message of a topic can have another QoS than its level's message.
+    const readsAll = this.#reader.undelivered?.isEmpty === false;
+    for (let step = 0; step <= steps && !this.done; step++) {
+      const level = this.#walk.next();
+      if (level === null) this.done = true;
+      else if (this.#walk.matches && (readsAll || isQos2(level.message))) return this.#reader.read(level);
+    }
+    return null;
+  }
+
+  only(topic: TopicName): RetainedCursor {
+    return this.#reader.only(topic);
+  }
+}
 
 /** Walks over the levels that a filter reaches, in the order of `StripedMap.after`, which is stable under changes. */
 export class OrderedWalk {
@@ -166,6 +215,7 @@ export class OrderedWalk {
   readonly #allFrom: number;
   readonly #open: OpenLevel[];
   readonly #path: string[] = [];
+  purpose: keyof typeof childrenPerLookup = "page";
 
   /** @param parts the levels of the filter; empty to match all topics */
   constructor(root: Level, parts: readonly string[], after: string | null) {
@@ -253,7 +303,7 @@ export class OrderedWalk {
     }
     const table = several ?? makeTable();
     if (one !== null) table.add(one);
-    const { entries, next } = table.after(parent.afterChild, childrenPerLookup);
+    const { entries, next } = table.after(parent.afterChild, childrenPerLookup[this.purpose]);
     parent.children = entries;
     parent.afterChild = next;
     parent.ended = next === null;

@@ -5,7 +5,7 @@ import { collectGarbage } from "../../../test/kit/collect-garbage.ts";
 import { type TopicFilter, topicMatches, topicName } from "../../foundation/protocol/mod.ts";
 import { messageMemoryBytes, Publication } from "./publication.ts";
 import { levelBytes, RetainedStore, packedFromCount } from "./retained.ts";
-import type { RetainedCursor } from "./retained-tree.ts";
+import { type RetainedCursor, topicPrecedes } from "./retained-tree.ts";
 
 const unlimited = { messagesMax: Infinity, bytesMax: Infinity };
 
@@ -375,4 +375,33 @@ test("a topic that was deleted since its position was cached gets its next messa
   store.set(second, cache);
   assert.equal(store.get(second.topic.name), second);
   assert.deepEqual([store.count, store.bytes], [1, bytes]);
+});
+
+function qos2StoreOf(topics: readonly string[]): RetainedStore {
+  const store = new RetainedStore(unlimited);
+  for (const topic of topics) store.set(Object.assign(message(topic), { qos: 2 }));
+  return store;
+}
+
+function qos2TopicsAfter(store: RetainedStore, filter: string, after: string | null): string[] {
+  const cursor = store.replayQos2(filter as TopicFilter, after === null ? null : topicName(after));
+  return walk(cursor).map(({ topic }) => topic.name);
+}
+
+test("another store continues a walk over QoS 2 messages after any topic, even a deleted topic", () => {
+  const topics = ["a", "a/", "/a", "$x/a", "b/1/c", ...Array.from({ length: 5000 }, (_, at) => `a/${at}`), "a/1/c"];
+  for (const filter of ["#", "a/#", "+/+", "+/1/c", "a/7"]) {
+    const all = qos2TopicsAfter(qos2StoreOf(topics), filter, null);
+    assert.deepEqual(all.toSorted(), topicsOf(qos2StoreOf(topics), filter));
+    assert.ok(all.slice(1).every((topic, at) => topicPrecedes(all[at] as string, topic)));
+    assert.ok(all.slice(1).every((topic, at) => !topicPrecedes(topic, all[at] as string)));
+    for (const at of [0, all.length >> 1, all.length - 1]) {
+      const other = qos2StoreOf(all.slice(at + 1).toReversed());
+      assert.deepEqual(qos2TopicsAfter(other, filter, all[at] as string), all.slice(at + 1));
+    }
+  }
+});
+
+test("the order of QoS 2 messages stays the same, because stored positions rely on it", () => {
+  assert.equal(qos2TopicsAfter(qos2StoreOf("a b c d e f g h".split(" ")), "#", null).join(""), "gfadhcbe");
 });

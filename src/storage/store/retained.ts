@@ -21,6 +21,7 @@ import {
   expires,
   isExpired,
   isPackable,
+  isQos2,
   pack,
   slabBytes,
   storedBytesOf,
@@ -35,6 +36,7 @@ import {
   makeLevel,
   makeTable,
   OrderedWalk,
+  Qos2Cursor,
   type RetainedCursor,
 } from "./retained-tree.ts";
 import { UndeliveredChanges } from "./undelivered-changes.ts";
@@ -126,6 +128,7 @@ export class RetainedStore {
   #restoredBytesMax = 0;
   /** Number of messages with an expiry interval. */
   #expiring = 0;
+  #qos2Count = 0;
 
   /**
    * @param onExpired called for each expired message that a sweep has removed
@@ -253,6 +256,7 @@ export class RetainedStore {
 
   #countChange(topic: TopicName, old: HeldMessage | null, message: HeldMessage | null): void {
     this.#expiring += expires(message) - expires(old);
+    this.#qos2Count += Number(isQos2(message)) - Number(isQos2(old));
     this.#count += Number(message !== null) - Number(old !== null);
     const buffers = bufferBytesOf(message) - bufferBytesOf(old);
     this.#charge(
@@ -372,6 +376,18 @@ export class RetainedStore {
     const cursor = new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
     cursor.undelivered = this.undelivered;
     return cursor;
+  }
+
+  /** False if a replay that begins now finds no QoS 2 message, apart from later changes. */
+  get mayReplayQos2(): boolean {
+    return this.#qos2Count > 0 || !this.undelivered.isEmpty;
+  }
+
+  /** Like {@link replay}, in an order in which any shard can continue after a topic. May omit QoS 0 and 1 messages. */
+  replayQos2(filter: TopicFilter, after: TopicName | null): RetainedCursor {
+    const reader = new LevelCursor(this.#root, [], this.#lastNumber, this.#slab);
+    reader.undelivered = this.undelivered;
+    return new Qos2Cursor(new OrderedWalk(this.#root, filter.split("/"), after), reader);
   }
 
   /**

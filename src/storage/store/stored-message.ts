@@ -130,28 +130,28 @@ export interface StoreVisitor {
  */
 export const assignedBit = 0x40;
 
-/**
- * How far a subscription's replay of retained messages has come. An `unfinished` replay has queued or sent all its
- * QoS 2 messages, and an `unqueued` replay has not.
- */
-export type ReplayMark = "finished" | "unfinished" | "unqueued";
+/** Whether a subscription still waits for retained messages. */
+export type ReplayMark = "finished" | "unfinished";
 
-/** Both bits of Retain Handling, which nothing reads back. The standard reserves this value. */
-const unqueuedBits = 0x30;
 const unfinishedBit = 0x80;
 
 /** Adds the mark to a subscription's options byte. It is ignored and omitted like {@link assignedBit}. */
 export function withReplayMark(options: number, mark: ReplayMark): number {
-  return mark === "finished" ? options : options | unfinishedBit | (mark === "unqueued" ? unqueuedBits : 0);
+  return mark === "finished" ? options : options | unfinishedBit;
 }
 
 /** Reads the mark of {@link withReplayMark}. */
 export function replayMarkOf(options: number): ReplayMark {
-  if ((options & unfinishedBit) === 0) return "finished";
-  return (options & unqueuedBits) === unqueuedBits ? "unqueued" : "unfinished";
+  return (options & unfinishedBit) === 0 ? "finished" : "unfinished";
 }
 
 /** Returns the options byte as SUBSCRIBE has it. */
 export function withoutMarks(options: number): number {
-  return options & ~(assignedBit | unfinishedBit | (replayMarkOf(options) === "unqueued" ? unqueuedBits : 0));
+  return options & ~(assignedBit | unfinishedBit);
 }
+
+/**
+ * Begins the records of a replay's position, which are stored as subscriptions. No valid filter begins like this, so no
+ * client can change these records, and a release that does not know them skips them. Exports omit them.
+ */
+export const replayRecordPrefix = "#replay";

@@ -141,6 +141,13 @@ export class StripedMap<Entry> {
   }
 }
 
+/** Returns true if `key` comes before `other` in the order of {@link StripedMap.after}. */
+export function keyPrecedes(key: string, other: string): boolean {
+  const distance = stripeOf(other) - stripeOf(key);
+  return distance === 0 ? key < other : distance > 0;
+}
+
+/** Stored positions of retained replays depend on this function and on {@link stripeCount}. */
 function stripeOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);

@@ -83,7 +83,7 @@ export function* handleSubscribe(connection: Connection, session: Session, recei
   const needsProof = session.persistent && reasonCodes.some((code) => code !== ReasonCode.success && !isFailure(code));
   const propagated = (needsProof ? claims?.announcements.confirmed() : claims?.announcements.propagated()) ?? null;
   if (propagated !== null) yield propagated;
-  if (connection.pendingRetained?.some(({ hasQos2Left }) => hasQos2Left) === true)
+  if (session.persistent && connection.pendingRetained?.some(({ hasQos2Left }) => hasQos2Left) === true)
     yield* queueQos2Replays(connection, session);
   const ofReason = reason === null ? noProperties : { reasonString: reason };
   const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };

@@ -88,12 +88,12 @@ for (const kind of kinds) {
       assert.deepEqual([new Set(await rest(pool, 1)), pool.dropped], [new Set(states), {}]);
     });
 
-    it("is complete at QoS 2 after a move or a crash", async () => {
+    it("is complete at QoS 2 after a move or a crash, without a repetition", async () => {
       await using pool = await Pool.start(kind, small);
       const reader = await subscribed(pool, 2);
       if (!kind.isDurable) await pool.leave(reader);
       await using restarted = kind.isDurable ? await Pool.start(kind, small, pool) : null;
-      assert.deepEqual(new Set(await rest(restarted ?? pool, 1)), new Set(states));
+      assert.deepEqual((await rest(restarted ?? pool, 1)).toSorted(), states.toSorted());
     });
 
     it("leaves room for live messages", async () => {

@@ -1,7 +1,7 @@
 // Lets a session get all retained messages of a subscription, whatever interrupts the replay. The session records
-// that a replay is unfinished, and it starts again if its position is lost. That may repeat messages, so a stored
-// session queues the QoS 2 messages before its SUBACK, and a replay that starts again omits them. If they do not
-// all fit, it repeats them instead: a repeated state does less harm than a missing state.
+// that a replay is unfinished, and the QoS 0 and 1 messages start again after a crash or a move. The QoS 2 messages
+// must not be repeated, so they have a walk of their own, which continues at its `ReplayPosition`.
+import type { Subscription } from "../../router/mod.ts";
 import type { Session } from "../../session/mod.ts";
 import type { Connection } from "../connection.ts";
 import { type PacketSteps, yieldToOthers } from "../input/packet-steps.ts";
@@ -11,7 +11,21 @@ import { addPendingRetained, PendingRetained } from "./pending-retained.ts";
 /** Messages examined before other clients get a turn. */
 const messagesPerStep = 2048;
 
-/** Queues the QoS 2 messages of a stored session's new replays, as far as half of its queue holds them. */
+/** Starts the replay for a SUBSCRIBE. */
+export function beginReplay(connection: Connection, session: Session, subscription: Subscription): void {
+  const isLasting = subscription.qos === 2 && (session.persistent || session.outlivesConnection);
+  // The buffered messages are older than the SUBSCRIBE, so they must not count for the new position.
+  connection.live?.flush(session);
+  const { context } = connection;
+  const hasWalk = isLasting && context.dependencies.retained.mayReplayQos2;
+  const qos2 = hasWalk ? session.context.replays.begin(session, subscription) : isLasting ? "omitted" : "included";
+  addPendingRetained(connection, new PendingRetained(subscription, context, qos2));
+}
+
+/**
+ * Queues the QoS 2 messages of a stored session's new replays, as far as half of its queue holds them. Most replays
+ * therefore never record a position.
+ */
 export function* queueQos2Replays(connection: Connection, session: Session): PacketSteps {
   const { journal, loop } = connection.context.dependencies;
   const hasRoom = (): boolean => journal.acceptsData && !isHalfFull(session);
@@ -23,17 +37,14 @@ export function* queueQos2Replays(connection: Connection, session: Session): Pac
       live.state = "passing";
       left = pending.runQos2(session, left, loop.now(), hasRoom, live);
       live.state = "holding";
+      if (pending.awaitsRoom) break;
       if (left > 0) continue;
       left = messagesPerStep;
       yield yieldToOthers;
     }
-    if (pending.hasQos2Left && connection.session === session)
-      session.context.replays.record(
-        session,
-        pending.subscription,
-        "unqueued",
-        journal.acceptsData ? "awaited" : "lazy",
-      );
+    if (!pending.hasQos2Left || connection.session !== session) continue;
+    pending.recordUnfinished(session);
+    if (journal.acceptsData) session.durable?.log.awaitRecorded();
   }
 }
 
@@ -43,17 +54,17 @@ export function* queueQos2Replays(connection: Connection, session: Session): Pac
  */
 export function markUnfinishedReplays({ session, pendingRetained }: Connection): void {
   if (session === null || pendingRetained === null || !session.outlivesConnection) return;
-  for (const { subscription, mark } of pendingRetained)
-    if (subscription.qos > 0) session.context.replays.record(session, subscription, mark);
+  for (const pending of pendingRetained) pending.recordUnfinished(session);
 }
 
 /** Continues the unfinished replays of a resumed session. */
 export function resumeReplays(connection: Connection, session: Session): void {
   const { context } = connection;
-  for (const [subscription, mark] of session.context.replays.of(session) ?? []) {
+  const { replays } = session.context;
+  for (const subscription of replays.of(session) ?? []) {
     if (connection.pendingRetained?.some((pending) => pending.subscription === subscription) === true) continue;
     const pending = context.offlinePendingRetained.take(session, subscription);
-    const kind = mark === "unqueued" ? "plain" : "again";
-    addPendingRetained(connection, pending ?? new PendingRetained(subscription, context, kind));
+    const qos2 = replays.positionOf(session, subscription) ?? (subscription.qos === 2 ? "omitted" : "included");
+    addPendingRetained(connection, pending ?? new PendingRetained(subscription, context, qos2));
   }
 }

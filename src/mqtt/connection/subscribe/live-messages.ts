@@ -109,6 +109,7 @@ export class LiveMessages {
     const { wills } = session.context.sessions;
     if (wills.mayBeWill(kept)) wills.postponed.add(kept);
     const parked = this.#park(session, { publication, subscription, retain });
+    if (kept.qos === 2) session.context.replays.noteLive(session, kept, subscription);
     const message = { publication: kept, subscription, retain, parked, next: null, nextOfTopic: null };
     if (this.#last === null) this.#first = this.#last = message;
     else this.#last = this.#last.next = message;

@@ -7,7 +7,7 @@ import type { PendingRetained } from "./pending-retained.ts";
 /** Messages queued per step: about 1 ms of work. */
 const messagesPerStep = 256;
 
-/** Messages queued at once for a session that leaves the shard. A longer replay starts again at the next connect. */
+/** Messages queued at once for a session that leaves the shard. The rest follows at the next connect. */
 const messagesAtOnce = 100_000;
 
 type Replays = Map<Subscription, PendingRetained>;
@@ -34,7 +34,7 @@ export class OfflinePendingRetained {
     for (const pending of pendingRetained) {
       if (pending.subscription.qos === 0) continue;
       replays.set(pending.subscription, pending);
-      session.context.replays.record(session, pending.subscription, pending.mark);
+      pending.recordUnfinished(session);
     }
     if (replays.size === 0) return;
     this.#replays.set(session, replays);

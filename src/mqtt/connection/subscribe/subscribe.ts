@@ -21,7 +21,7 @@ import type { RetainedStore } from "../../../storage/store/mod.ts";
 import type { ClientLimits } from "../limits/client-limits.ts";
 import { shown } from "../client-problems.ts";
 import type { Connection } from "../connection.ts";
-import { addPendingRetained, PendingRetained } from "./pending-retained.ts";
+import { beginReplay } from "./lasting-replays.ts";
 import type { PreparedStart } from "./stream-subscriptions.ts";
 import { admitsSubscription } from "../tenants/tenant-quotas.ts";
 
@@ -110,8 +110,7 @@ export function subscribe(
   connection.context.events?.subscribed(connection, entry.filter, qos);
   if (isConsumer) streams.subscribed(connection, session, subscription, start);
   else if (isNew) warnOfMissingDestination(connection, local);
-  const kind = session.persistent ? "stored" : "plain";
-  if (replays) addPendingRetained(connection, new PendingRetained(subscription, connection.context, kind));
+  if (replays) beginReplay(connection, session, subscription);
   return qos;
 }
 

@@ -27,9 +27,6 @@ const storedFields = [
   "expirySeconds",
 ] as const;
 
-/** By their number in the options of a subscription. */
-const replayMarks = ["finished", "unfinished", "unqueued"] as const;
-
 /** Writes subscriptions: count(4), then for each filter, ShareName, options(1), identifier(4). */
 export function writeSubscriptions(writer: BatchWriter, subscriptions: readonly SavedSubscription[]): void {
   writer.word(subscriptions.length);
@@ -37,7 +34,7 @@ export function writeSubscriptions(writer: BatchWriter, subscriptions: readonly 
     writer.text(filter);
     writer.text(shareName ?? "");
     const flags = options.qos | (options.noLocal ? 4 : 0) | (options.retainAsPublished ? 8 : 0);
-    writer.byte(flags | (options.isAssigned === true ? 16 : 0) | (replayMarks.indexOf(replay) << 5));
+    writer.byte(flags | (options.isAssigned === true ? 16 : 0) | (replay === "unfinished" ? 32 : 0));
     writer.word(identifier);
   }
 }
@@ -61,7 +58,7 @@ export function readSubscriptions(reader: BatchReader): SavedSubscription[] {
       shareName,
       options,
       identifier: reader.word(),
-      ...(flags >> 5 > 0 && { replay: replayMarks[flags >> 5] ?? "unqueued" }),
+      ...((flags & 32) !== 0 && { replay: "unfinished" as const }),
     };
   });
 }
@@ -98,6 +95,8 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
   for (let count = 0; count < state.messages.length; count++) writer.number(0);
   writer.word(state.willKeys?.length ?? 0);
   for (const key of state.willKeys ?? []) writer.text(key);
+  writer.word(state.replayRecords?.length ?? 0);
+  for (const record of state.replayRecords ?? []) writer.data(Buffer.from(record));
 }
 
 /** Reads what {@link writeState} wrote. @param now monotonic milliseconds of this shard */
@@ -118,6 +117,7 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   // A stored inbox entry of 0.4.0 ends here, and an entry of 0.5.0 after the numbers.
   for (let count = 0; count < saved.length && !reader.done; count++) reader.number();
   const willKeys = reader.done ? [] : list(reader, () => reader.text());
+  const replayRecords = reader.done ? [] : list(reader, () => reader.data().toString());
   const head = {
     clientId,
     expirySeconds,
@@ -125,6 +125,7 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
     willIn,
     lastConnection,
     ...(willKeys.length === 0 ? {} : { willKeys }),
+    ...(replayRecords.length === 0 ? {} : { replayRecords }),
   };
   return { ...head, will, received, subscriptions, records, options, nextPacketId, stored, messages: saved };
 }

@@ -71,7 +71,7 @@ export interface DispatcherDependencies extends Omit<ShardServices, "dispatcher"
 /** Delivers publications to the sessions that subscribe to them. */
 export class Dispatcher {
   readonly #router: Router;
-  readonly #retained: RetainedStore;
+  readonly retained: RetainedStore;
   readonly #statistics: Statistics;
   readonly #dependencies: DispatcherDependencies;
   /** How shared groups choose a member. */
@@ -103,7 +103,7 @@ export class Dispatcher {
 
   constructor(dependencies: DispatcherDependencies) {
     this.#router = dependencies.router;
-    this.#retained = dependencies.retained;
+    this.retained = dependencies.retained;
     this.#statistics = dependencies.statistics;
     this.#journal = dependencies.journal;
     this.storeAdmission = new StoreAdmission(dependencies, (group) => this.groups?.hasBacklog(group) === true);
@@ -318,15 +318,15 @@ export class Dispatcher {
   #retain(publication: Publication, topic: Topic): boolean {
     topic.wasRetained = true;
     const otherShards = this.#otherShards;
-    const previous = otherShards === null ? null : this.#retained.held(topic);
+    const previous = otherShards === null ? null : this.retained.held(topic);
     if (publication.durable && !publication.isEmpty) this.storeAdmission.countGrowth(publication);
     // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
     if (publication.isEmpty) {
       // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced. Another
       // shard may also have stored a message that has not arrived here yet.
-      const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
+      const isRecorded = this.retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
       if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
-    } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication, topic) !== null) {
+    } else if (!this.#fitsRetainedQuota(publication) || this.retained.set(publication, topic) !== null) {
       return false;
     } else if (publication.durable) {
       this.#journal.log?.retained(publication);
@@ -346,8 +346,8 @@ export class Dispatcher {
   #hasRetainedRoom({ name }: Tenant, { topic, keptBytes }: Publication): boolean {
     if (isReservedTopic(localName(topic.name)) || isStateTopic(topic.name)) return true;
     const { retainedBytesMax, retainedMessagesMax } = quotasOf(this.#dependencies.settings, name);
-    const old = this.#retained.get(topic.name);
-    const used = this.#retained.tenants.get(name);
+    const old = this.retained.get(topic.name);
+    const used = this.retained.tenants.get(name);
     if (old === null && (used?.messages ?? 0) >= retainedMessagesMax) return false;
     const more = keptBytes - (old?.storedBytes ?? 0);
     return more <= 0 || (used?.bytes ?? 0) + more <= retainedBytesMax;

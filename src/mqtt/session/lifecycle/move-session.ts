@@ -53,6 +53,7 @@ export function saveSession(session: Session, now: number): SessionState {
       handle: outbox.handle(position),
     });
   });
+  const replayRecords = session.context.replays.positionsOf(session).flatMap((position) => position.records);
   return {
     clientId: session.clientId,
     expirySeconds: session.expirySeconds,
@@ -69,6 +70,7 @@ export function saveSession(session: Session, now: number): SessionState {
     options,
     messages,
     ...(session.willIndex === null ? {} : { willKeys: session.willIndex.keys }),
+    ...(replayRecords.length === 0 ? {} : { replayRecords }),
     nextPacketId: outbox?.nextPacketId ?? 1,
     stored: session.durable?.save() ?? null,
   };
@@ -87,6 +89,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     session.context.replays.set(session, subscription, saved.replay ?? "finished");
     return subscription;
   });
+  for (const record of state.replayRecords ?? []) session.context.replays.restore(session, record);
   const options = state.options.map((saved) => subscriptions[saved.subscription] ?? detached(saved));
   session.takeOn(restoreOutbox(state, options), state.received);
   for (const key of state.willKeys ?? []) session.openWillIndex().add(key, "will", session.queue.backlog.last, 0);

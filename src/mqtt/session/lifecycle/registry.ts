@@ -111,7 +111,7 @@ export class SessionRegistry {
       tails: new TailCache(dependencies.settings.queueCacheBytesMax, dependencies.statistics.memory),
       copies: new SharedCopies(dependencies.statistics),
       filling: this.filling,
-      replays: new UnfinishedReplays(),
+      replays: new UnfinishedReplays(dependencies.dispatcher.retained),
       totals: { excessSentBytes: 0, waitingQos0: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
       boundJobWaits: new WeakMap(),

@@ -3,6 +3,7 @@ import type { Router, Subscriber } from "../../router/mod.ts";
 import {
   assignedBit,
   replayMarkOf,
+  replayRecordPrefix,
   decodeLastConnection,
   encodeLastConnection,
   type EventLog,
@@ -262,6 +263,7 @@ export class SessionRestorer implements StoreVisitor {
     const restored = this.find(session);
     const target = parseFilter(filter);
     if (restored === null) return;
+    if (filter.startsWith(replayRecordPrefix) && restored.context.replays.restore(restored, filter)) return;
     const record = restored instanceof LocalSession ? recordOfFilter(filter) : null;
     if (record !== null) {
       this.record(session, record);
@@ -283,7 +285,7 @@ export class SessionRestorer implements StoreVisitor {
     const subscriptionOptions = { qos, noLocal, retainAsPublished, retainHandling: 0, isAssigned } as const;
     const subscription = router.subscribe(restored, target, subscriptionOptions, identifier);
     restored.subscriptions.add(subscription);
-    restored.context.replays.set(restored, subscription, replayMarkOf(options));
+    if (replayMarkOf(options) === "unfinished") restored.context.replays.set(restored, subscription, "unfinished");
   }
 
   record(session: number, record: StateRecord): void {
@@ -368,6 +370,7 @@ export class SessionRestorer implements StoreVisitor {
       if (restored.disconnectedAt === 0) this.#absent.push(restored);
       if (session.will !== null) session.will = restoredWill(session.will, session);
       session.sweepAt(restored.sweepAt);
+      session.context.replays.dropUnmarked(session);
       this.#dependencies.registry.resume(session, offlineSince);
     }
   }

@@ -90,6 +90,7 @@ export class SendQueue {
       else if (mailbox.sendRoom > 0) writer?.pumpLater();
       return;
     }
+    if (publication.qos === 2) this.#context.replays.noteLive(mailbox, publication, subscription);
     const outbox = this.mailbox.openOutbox();
     // An in-process client reads each message from the outbox, so packing it would only add a copy.
     const isLocal = mailbox.isInProcess;
@@ -198,6 +199,7 @@ export class SendQueue {
         ? this.backlog.add(publication, subscription, retain)
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return mailbox.drop(DropReason.storeRefused, publication);
+    if (publication.qos === 2) this.#context.replays.noteLive(mailbox, publication, subscription);
     mailbox.usage.noteTopic(publication.topic.name);
     if (subscription.group !== null) this.turns.appendedJob(this.backlog.last);
     const isWill = !mailbox.isInProcess && this.#context.sessions.wills.mayBeWill(publication);

@@ -29,6 +29,7 @@ export async function recordSessionsAgain(sessions: Iterable<Session>, journal: 
       const replay = session.context.replays.markOf(session, subscription);
       durable.subscribed(subscription, { handling: 0, replay, commit: "awaited" });
     }
+    for (const position of session.context.replays.positionsOf(session)) position.recordAll();
     if (++count % sessionsPerCommit === 0) await journal.settled();
   }
   await journal.settled();
