@@ -20,6 +20,8 @@ export interface RetryPoint {
   readonly id: number | bigint;
   /** How many modules and time windows the message has passed. A retry starts after the last of them. */
   readonly modules: number;
+  /** See `Checkpoint.lineage`. */
+  readonly lineage?: string | undefined;
   /** Present for a time window that has just closed, and for a new message from a source. */
   readonly isFirstAttempt?: true | undefined;
   /** Present if the message is the result of a time window, or derives from such a result. */
@@ -109,12 +111,13 @@ export function unwrap(
   return { publication, retry: { ...retry, windows } };
 }
 
-/** `ID/MODULES`, optionally followed by `@TIME`, ` first`, ` ~POSITION:FIRST:ID`, and ` PATH=ID/SIZES` per part. */
-function formatRetryPoint({ id, modules, time, isFirstAttempt, result, parts = [] }: RetryPoint): string {
+/** `ID/MODULES`, then optionally `@TIME`, ` first`, ` ~POSITION:FIRST:ID`, ` #LINEAGE` and ` PATH=ID/SIZES` per part. */
+function formatRetryPoint({ id, modules, time, isFirstAttempt, result, lineage, parts = [] }: RetryPoint): string {
   const head = time === undefined ? `${id}/${modules}` : `${id}/${modules}@${time}`;
   return [
     isFirstAttempt ? `${head} first` : head,
     ...(result === undefined ? [] : [`~${result.position}:${result.firstId}:${result.id}`]),
+    ...(lineage === undefined ? [] : [`#${lineage}`]),
     ...parts.map((part) => `${part.path.join(".")}=${part.id}/${part.sizes?.join(".") ?? ""}`),
   ].join(" ");
 }
@@ -130,6 +133,7 @@ function parseRetryPoint(text: string): RetryPoint | null {
     };
   });
   const [, position, firstId = "", resultId = ""] = / ~(\d+):(\d+):(\d+)/.exec(rest) ?? [];
+  const [, lineage] = / #(\S+)/.exec(rest) ?? [];
   return {
     id: parseId(id),
     modules: Number(modules),
@@ -138,6 +142,7 @@ function parseRetryPoint(text: string): RetryPoint | null {
     ...(position !== undefined && {
       result: { id: parseId(resultId), firstId: parseId(firstId), position: Number(position) },
     }),
+    ...(lineage !== undefined && { lineage }),
     ...(parts.length > 0 && { parts }),
   };
 }

@@ -119,7 +119,8 @@ export function holdsTopics(name: SinkType, target: Settings): boolean {
 /** The columns by which a second result of a time window replaces the first. Null if the sink gets both results. */
 export function rowKeyOf(name: SinkType, target: Settings): readonly string[] | null {
   // A point is identified by its tags and time.
-  if (name !== "postgresql" && name !== "mysql") return name === "influxdb" ? [] : null;
+  if (name === "influxdb") return Object.keys(expressionsOf(name, target)).filter((key) => key.startsWith("tags."));
+  if (name !== "postgresql" && name !== "mysql") return null;
   const { upsert } = target as Pick<TableTarget, "upsert">;
   return upsert.length === 0 ? null : upsert;
 }

@@ -360,9 +360,9 @@ export class FlowSteps {
 function stepMessageOf({ number, publication, retry }: BatchMessage, place: number, limit: ValueLimit): StepMessage {
   const id = retry?.id ?? number;
   if (retry === undefined) return new StepMessage({ place, number, limit }, id, publication);
-  const { modules, parts, windows, result } = retry;
+  const { modules, parts, windows, result, lineage } = retry;
   const time = retry.time === undefined ? undefined : timeFromStored(retry.time);
-  const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time } };
+  const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time, lineage } };
   return new StepMessage(
     { place, number, limit, time, windows, result, ...checkpoint, ...(parts && { retried: parts }) },
     id,

@@ -22,12 +22,14 @@ import { WindowTable } from "../windows/window-table.ts";
 import { DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
 import { unavailableNames } from "./flow-names.ts";
 import { ElementNames, metricPartsMax, partsMax } from "./for-each-step.ts";
+import { lineageAfter } from "./lineage.ts";
 import { ModelStep } from "./model-step.ts";
 import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
 import { NumberedNames } from "./numbered-names.ts";
-import { SelectedOrigins } from "./selected-origins.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
+import { VariableOrigins } from "./variable-origins.ts";
+import { WindowKeyNames } from "./window-key-names.ts";
 
 /** Expressions by name. */
 export type Fields = readonly (readonly [name: string, value: Expression])[];
@@ -83,10 +85,12 @@ export class StepCompiler {
   #windowed: { readonly step: WindowStep; readonly payload: "reading" | "window" | "select" } | null = null;
   #position = 0;
   readonly #numbered = new NumberedNames();
-  #origins = new SelectedOrigins();
+  #origins = new VariableOrigins();
+  /** The latest time window. `names` is null once a step may have changed the variables that have its key. */
+  #lastTimeWindow: { readonly step: WindowStep; names: WindowKeyNames | null } | null = null;
+  #isKeyInRowKey = false;
   /** The first time window, until a `select` replaces its readings. */
   #totals: RunningTotals | null = null;
-  #hasTimeWindow = false;
   #replacesRows = true;
   /** The variables that steps have defined, and the subset that outlasts a `select`. */
   #names: readonly string[] = [];
@@ -103,9 +107,19 @@ export class StepCompiler {
 
   /** @param earlier the steps before this step @throws TypeError if the step is invalid */
   step(step: StepDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
+    // The other steps may read the readings without an expression, and may define any variable.
+    if ((step.where ?? step.time ?? step.select) === undefined) {
+      this.#totals?.disable();
+      if (this.#lastTimeWindow !== null) this.#lastTimeWindow.names = null;
+    }
+    const compiled = this.#stepOf(step, earlier);
+    const fields = !Array.isArray(compiled) && compiled.kind === "select" ? compiled.fields : null;
+    this.#origins = this.#origins.after(step, this.#names, fields);
+    return compiled;
+  }
+
+  #stepOf(step: StepDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
     const path = `steps.${earlier.length}`;
-    // The other steps may read the readings without an expression.
-    if ((step.where ?? step.time ?? step.select) === undefined) this.#totals?.disable();
     if (step.where !== undefined) {
       const place = `${path}.where`;
       return { place, kind: "where", condition: this.#compile(place, step.where, "bool") };
@@ -133,7 +147,7 @@ export class StepCompiler {
       this.#keep("at");
       return { place, kind: "time", from, reader };
     }
-    if (step.window !== undefined) return this.#windowStep(`${path}.window`, step.window, earlier);
+    if (step.window !== undefined) return this.#windowStep(`${path}.window`, step.window);
     if (step.silence !== undefined) return this.#silenceStep(`${path}.silence`, step.silence);
     if (step.model !== undefined) return this.#modelStep(step, earlier);
     if (step.select !== undefined) return this.#selectStep(`${path}.select`, step.select);
@@ -147,6 +161,8 @@ export class StepCompiler {
     if (rowKey === null) this.#totals?.disable();
     const values = this.#fields("to", texts);
     this.#replacesRows = rowKey?.every((column) => !this.#numbered.isInColumn(column, values)) ?? false;
+    const names = this.#lastTimeWindow?.names;
+    this.#isKeyInRowKey = rowKey?.some((column) => names?.isInColumn(column, values) === true) ?? false;
     return values;
   }
 
@@ -154,18 +170,23 @@ export class StepCompiler {
     return Object.entries(texts).map(([name, text]) => [name, this.#compile(`${place}.${shownName(name)}`, text)]);
   }
 
-  #windowStep(place: string, definition: WindowDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
+  #windowStep(place: string, definition: WindowDefinition): Step | Step[] {
     const [scope, origins] = [this.#expressions, this.#origins];
-    const window = new WindowStep(definition, {
+    const { steps: digest } = origins.after({ window: definition }, [], null);
+    const isLast = (): boolean => this.#lastTimeWindow?.step === window;
+    const window: WindowStep = new WindowStep(definition, {
       table: this.windows,
       startedAt: this.#startedAt,
       followsDevice: this.#kept.includes("at"),
       position: this.#position + 1,
       compile: (key, text) => this.#compile(`${place}.${key}`, text),
-      keySource: {
-        compile: (text) => checkedSelection(scope.compile(text), earlier),
+      keys: {
+        compile: (text) => scope.compile(text),
         originOf: (key) => origins.of(key),
+        // A further time window takes the result of another key as another reading.
+        isInRowKey: () => !isLast() || this.#isKeyInRowKey,
       },
+      lineageOf: ({ source }) => (isLast() ? undefined : lineageAfter(source.checkpoint?.lineage, digest)),
       replacesRows: () => this.#replacesRows,
       located: (run) => located(place, run),
     });
@@ -175,8 +196,9 @@ export class StepCompiler {
       return { place, kind: "window", window };
     }
     // A correction replaces a reading of a further time window, which therefore needs all its readings.
-    if (this.#hasTimeWindow) window.totals.disable();
-    [this.#totals, this.#hasTimeWindow] = [window.totals, true];
+    if (this.#lastTimeWindow !== null) window.totals.disable();
+    this.#totals = window.totals;
+    this.#lastTimeWindow = { step: window, names: new WindowKeyNames() };
     this.#kept = ["at", "key"];
     this.#model = null;
     this.#define(...this.#kept, "window");
@@ -214,7 +236,7 @@ export class StepCompiler {
     const fields = this.#fields(place, texts);
     this.#windowed?.step.check.addSelect(fields);
     this.#numbered.select(fields);
-    this.#origins = this.#origins.after(fields);
+    this.#lastTimeWindow?.names?.select(fields);
     this.#totals = null;
     this.#model = null;
     this.#windowed &&= { step: this.#windowed.step, payload: "select" };
@@ -231,7 +253,13 @@ export class StepCompiler {
     const number = (this.#modules.get(kind) ?? 0) + 1;
     this.#modules.set(kind, number);
     const name = `${kind} ${number}`;
-    const module = new ModuleHost(name, step, dependenciesOf(this.#options, index), this.#options?.states[name]);
+    const { steps: origin } = this.#origins.after(step, [], null);
+    const module = new ModuleHost(
+      { name, origin },
+      step,
+      dependenciesOf(this.#options, index),
+      this.#options?.states[name],
+    );
     return { place: `steps.${index}.${kind}`, kind: "module", module, position: ++this.#position };
   }
 
@@ -270,19 +298,6 @@ function located<Result>(place: string, run: () => Result): Result {
 function checkedList(place: string, list: Expression): Expression {
   if (/^(?:dyn|list|map|optional)/.test(list.type)) return list;
   throw new TypeError(`${place}: expected an expression that returns a list or a map, got ${list.type}`);
-}
-
-/** @throws TypeError if the payload comes from a `select` step that lacks a field which the expression reads */
-function checkedSelection(expression: Expression, earlier: readonly StepDefinition[]): Expression {
-  const selected = earlier.findLast(replacesPayload)?.select;
-  for (const { op, args } of nodesOf(expression.syntax))
-    if ((op === "." || op === ".?") && args[0].args === "payload" && selected && !Object.hasOwn(selected, args[1]))
-      throw new TypeError(`the select step has no field ${args[1]}`);
-  return expression;
-}
-
-function replacesPayload({ select, decode, module, wasm, silence, window }: StepDefinition): boolean {
-  return (select ?? decode ?? module ?? wasm ?? silence ?? window?.seconds) !== undefined;
 }
 
 /** @param payload what has last replaced the payload; absent if the variable `window` is not a step's window */

@@ -39,13 +39,21 @@ const unwrittenTopic = "window";
 /** No message has this many parts, and derived ids still have room for these counts. */
 const spareCounts = { first: 110_000, size: 20_000, stride: 1009 } as const;
 
-type Head = readonly [id: string, topic: string, publisherId: string, userName: string | null, properties: string];
+type Head = readonly [
+  id: string,
+  topic: string,
+  publisherId: string,
+  userName: string | null,
+  properties: string,
+  lineage?: string,
+];
 
 /** What a window keeps of its first new reading. That reading begins no other result, so its id is unique. */
-export function headOf({ id, publication }: StepMessage): string {
+export function headOf({ id, publication }: StepMessage, lineage?: string): string {
   const { topic, publisherId, userName, bytes, propertiesStart, propertiesEnd } = publication;
   const properties = bytes.toString("base64", propertiesStart, propertiesEnd);
-  return JSON.stringify([String(id), topic.name, publisherId, userName, properties] satisfies Head);
+  const head = [String(id), topic.name, publisherId, userName, properties] as const;
+  return JSON.stringify((lineage === undefined ? head : [...head, lineage]) satisfies Head);
 }
 
 /** The head of a window with `length`, which has only its key and the number of its latest message. */
@@ -71,7 +79,7 @@ export function messageOfWindow(
   { head, payload, start, offset, firstId, position }: ClosedWindow,
   receivedAt: number,
 ): { readonly publication: Publication; readonly retry: RetryPoint } {
-  const [id, topic, publisherId, userName, properties] = JSON.parse(head) as Head;
+  const [id, topic, publisherId, userName, properties, lineage] = JSON.parse(head) as Head;
   const publication = new Publication({
     topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) },
     payload: Buffer.from(payload),
@@ -85,5 +93,5 @@ export function messageOfWindow(
   });
   const time = storedTimeOf(new Date(start), offset);
   const result = { firstId: parseId(firstId ?? id), id: parseId(id), position };
-  return { publication, retry: { id: result.id, modules: position, time, result, isFirstAttempt: true } };
+  return { publication, retry: { id: result.id, modules: position, time, result, lineage, isFirstAttempt: true } };
 }

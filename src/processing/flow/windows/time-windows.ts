@@ -54,6 +54,8 @@ export interface TimeWindowOptions extends WindowLimits {
   readonly charactersMax: number;
   /** See `RetryPoint.modules`. */
   readonly position: number;
+  /** Returns the lineage of a result that begins with this reading, if a further time window needs it. */
+  readonly lineageOf: (message: StepMessage) => string | undefined;
   /** When the flow started, in milliseconds since 1970. */
   readonly startedAt: number;
 }
@@ -218,7 +220,8 @@ export class TimeWindows implements WindowKind<Periods> {
         ? replacing(own, identity.digest, reading)
         : null;
     changes.push(...(replaced ?? []));
-    if (own?.isOpen !== true) changes.push(["open", start, end - start, headOf(message)]);
+    if (own?.isOpen !== true)
+      changes.push(["open", start, end - start, headOf(message, this.#options.lineageOf(message))]);
     const added = ["add", start, at, time - start, value] as const;
     if (replaced === null) changes.push(identity === null ? added : [...added, identity.digest]);
     if (known === undefined) this.forgotten.remove(key);

@@ -11,7 +11,7 @@ import type { StepFailure } from "../steps/module-results.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { problemIn } from "../steps/unparsable.ts";
 import type { AbandonedWindow, ClosedWindow } from "./closed-window.ts";
-import { type KeySource, KeyVersions } from "./key-versions.ts";
+import { type KeyContext, KeyVersions } from "./key-versions.ts";
 import { LatestResults, type ResultState } from "./latest-results.ts";
 import { PeriodBounds } from "./period-bounds.ts";
 import { ReadingCheck } from "./reading-check.ts";
@@ -33,14 +33,14 @@ const defaults = {
 /** Limits of one window and of a key or id, in JSON, so that one device cannot evict the windows of all others. */
 const [windowCharactersMax, nameCharactersMax] = [1_000_000, 1000];
 
-const periodOfEarlierKey =
-  "its period began with an earlier key, whose variable is gone or has changed; restore the variable, and retry";
-
 /** The flow around a step. */
-export interface WindowContext extends Pick<TimeWindowOptions, "followsDevice" | "position" | "startedAt"> {
+export interface WindowContext extends Pick<
+  TimeWindowOptions,
+  "followsDevice" | "lineageOf" | "position" | "startedAt"
+> {
   readonly table: WindowTable;
   readonly compile: (key: string, text: ExpressionText) => Expression;
-  readonly keySource: KeySource;
+  readonly keys: KeyContext;
   /** Returns true if the sink replaces the row of a period with its next result. Valid once the flow is compiled. */
   readonly replacesRows: () => boolean;
   /** Adds the place of the step to an error. */
@@ -91,7 +91,7 @@ export class WindowStep {
 
   /** @throws TypeError if an expression is invalid */
   constructor(definition: WindowDefinition, flow: WindowContext) {
-    const { table, compile, keySource, replacesRows, located, ...context } = flow;
+    const { table, compile, keys, replacesRows, located, ...context } = flow;
     this.#appends = () => !replacesRows() && definition.max_lateness_seconds === undefined;
     const { length = 1, seconds, stride = 1, key = "topic", value = "payload", id } = definition;
     const {
@@ -126,7 +126,8 @@ export class WindowStep {
             horizonMilliseconds: latenessSeconds * 1000,
           });
     this.#results = seconds === undefined ? null : new LatestResults(table, bytesMax, context.position);
-    this.#keyVersions = seconds === undefined ? null : new KeyVersions(table, this.#key, keySource);
+    this.#keyVersions =
+      this.#windows instanceof TimeWindows ? new KeyVersions(table, this.#windows, this.#key, keys) : null;
   }
 
   /** Ends a batch for all `window` steps of a flow. @param time see `TimeWindows.closeSilent` */
@@ -135,7 +136,7 @@ export class WindowStep {
     let late = timed.reduce((sum, windows) => sum + windows.takeLate(), 0);
     let [duplicates, uncompared] = [0, 0];
     for (const step of steps) {
-      step.#openKeyVersions();
+      step.#keyVersions?.open();
       step.#advanceTo(Infinity);
       step.#batch = [];
       late += step.#late;
@@ -159,7 +160,7 @@ export class WindowStep {
   }
 
   beginBatch(batch: readonly BatchMessage[]): void {
-    this.#openKeyVersions();
+    this.#keyVersions?.open();
     this.check.beginBatch();
     this.#batch = batch;
     this.#deletions = batch.flatMap(({ publication }, place) => {
@@ -220,31 +221,18 @@ export class WindowStep {
     return this.#windows.step;
   }
 
-  #openKeyVersions(): void {
-    const windows = this.#windows;
-    if (windows instanceof TimeWindows) this.#keyVersions?.open([windows.step, windows.forgotten.step]);
-  }
-
   /**
    * The key of a reading's window, and the `number` of that window.
    * @throws TypeError if an edit has made that window unknown
    */
   #placeOf(message: StepMessage, retry: RetryPoint | undefined): Pick<Window, "key" | "number"> {
-    const [windows, versions] = [this.#windows, this.#keyVersions];
+    const versions = this.#keyVersions;
     const key = keyOf(this.#key, message);
-    if (!(windows instanceof TimeWindows))
+    if (versions === null)
       return { key, number: retry === undefined ? message.source.number : originOf(retry.id).number };
-    const own = { key, number: versions?.current ?? 0 };
-    if (
-      versions?.isEdited !== true ||
-      this.#appends() ||
-      windows.withPeriod(key, timeOf(message))?.number === own.number
-    )
-      return own;
-    const begun = versions.findEarlier((earlier) => windows.withPeriod(keyOf(earlier, message), timeOf(message)));
-    if (begun !== undefined) return begun;
-    if (!versions.mayReplaceRow(windows.recordOf(key), key, windows.periodAround(timeOf(message)))) return own;
-    throw withSummary(new TypeError(periodOfEarlierKey));
+    const lineage = message.source.checkpoint?.lineage ?? "";
+    if (this.#appends()) return { key, number: versions.currentFor(lineage) };
+    return versions.place({ key, time: timeOf(message), lineage, keyOf: (earlier) => keyOf(earlier, message) });
   }
 
   /** Applies the deletions of tenants that precede this place in the batch. */

@@ -55,7 +55,7 @@ export interface Window<Content extends WindowContent = WindowContent> {
   ids: string;
   /** The latest arrival, in milliseconds since 1970. */
   at: number;
-  /** With `length`, the message number of the latest reading. With `seconds`, see `KeyVersions.current`. */
+  /** With `length`, the message number of the latest reading. With `seconds`, see `KeyVersions`. */
   number: number;
   /** All readings that have ever entered, from which the stride counts. */
   count: number;
