@@ -7,7 +7,7 @@ import type * as suite from "./suite/delivery-contract.ts";
 export { checkFlowChange, checkModels, type FlowChange } from "./host/change-flow.ts";
 export { checkModel } from "./steps/check-model.ts";
 export { letsClientChooseTopic } from "./definition/client-chosen-topic.ts";
-export type { DeadLetter } from "./host/dead-letters.ts";
+export type { DeadLetter } from "./host/dead-letter-queue.ts";
 export type { FlowMessage, FlowModule, FlowOutput } from "./steps/flow-module.ts";
 export { FlowTrial, type FlowTrialMessage, type FlowTrialResult } from "./steps/flow-trial.ts";
 export type { FlowStatus, FlowState } from "./host/flow-status.ts";

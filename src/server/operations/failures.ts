@@ -73,7 +73,7 @@ export async function retryFlowFailures(
   if (flow === null) return null;
   const retrying = after === undefined ? flow.failures.length : 0;
   // The cursor counts down, so that messages that fail again are not retried forever.
-  const left = after === undefined ? flow.deadLetters.messages : Math.max(0, Math.floor(Number(after)) || 0);
+  const left = after === undefined ? flow.deadLetters.rejected.messages : Math.max(0, Math.floor(Number(after)) || 0);
   const letters = await flow.retryDeadLetters(Math.min(left, lettersPerCall));
   // An operator's pause stays.
   if (flow.pauseReason !== "") flows?.control(name, "resume");

@@ -197,9 +197,7 @@ export async function removeDeadLetters(
   { flows }: OperationShard,
   { flow: name, count, retry }: RemoveDeadLettersArgs,
 ): Promise<number | null> {
-  const removed = retry
-    ? flows?.get(name)?.retryDeadLetters(count)
-    : flows?.deadLettersOf(name)?.remove(count, () => {});
+  const removed = retry ? flows?.get(name)?.retryDeadLetters(count) : flows?.deadLettersOf(name)?.delete(count);
   return (await removed) ?? null;
 }
 
@@ -208,9 +206,7 @@ export async function removeChosenDeadLetters(
   { flows }: OperationShard,
   { flow: name, ids, retry }: ChosenDeadLettersArgs,
 ): Promise<number | null> {
-  const removed = retry
-    ? flows?.get(name)?.retryChosenDeadLetters(ids)
-    : flows?.deadLettersOf(name)?.removeChosen(ids, () => true);
+  const removed = retry ? flows?.get(name)?.retryChosenDeadLetters(ids) : flows?.deadLettersOf(name)?.deleteChosen(ids);
   return (await removed) ?? null;
 }
 

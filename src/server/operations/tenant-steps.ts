@@ -156,10 +156,17 @@ class ShardDeletion {
     const { flows, context } = this.#shard;
     const { local } = context.dependencies.sessions;
     let deleted = 0;
-    for (const [clientId, queue] of Array.from(local)) {
+    // A queue precedes its dead letters, because the flow runs again in between.
+    const queues = Array.from(local).toSorted(([one], [other]) => other.localeCompare(one));
+    for (const [clientId, queue] of queues) {
       const flow = /^\$(?:flow|dead)\/([^/]+)/.exec(clientId)?.[1];
-      if (flow === undefined || !queue.shares.mayHave(this.#tenant)) continue;
-      const work = (): Promise<number | null> => this.#deleteFrom(queue);
+      if (flow === undefined) continue;
+      const hasWindows = clientId === `$flow/${flow}` && flows?.hasWindows(flow) === true;
+      if (!hasWindows && !queue.shares.mayHave(this.#tenant)) continue;
+      const work = (): Promise<number | null> => {
+        if (clientId === `$flow/${flow}` && this.#isCurrent()) flows?.deleteWindows(flow, this.#tenant);
+        return this.#deleteFrom(queue);
+      };
       const count = await (flows === null ? work() : flows.whileClosed(flow, work));
       if (count === null) return null;
       deleted += count;

@@ -78,6 +78,48 @@ scenario(
 );
 
 scenario(
+  "ordinary edits continue a row through kills, and an inserted step that changes the keys does not replace it",
+  async () => {
+    await using sql = await Postgresql.start();
+    const files = await hourly(sql);
+    await sql.query("ALTER TABLE hours ADD total int");
+    const values = { device: "levels[1]", at: "at", readings: "window" };
+    const to = { connection: "sql", table: "hours", values, upsert: ["device", "at"] };
+    const flowWith = (steps: readonly object[], changes: object = {}): FlowFiles => {
+      const window = { seconds: 3600, key: "payload.device", value: "payload.time" };
+      const time = { from: "payload.time", unit: "s" };
+      return { "hours.yaml": { from: ["plant/+"], steps: [{ time }, ...steps, { window }], to, ...changes } };
+    };
+    await using site = await SingleSite.start({ ...files, ...flowWith([{ where: "true" }]) });
+    const sendAndEdit = async (device: string, time: number, next: FlowFiles): Promise<void> => {
+      await site.publish([[`plant/${device}`, { device, time }]]);
+      await site.lists("hours running");
+      site.write(next);
+      await site.kill();
+    };
+    const withTotal = { to: { ...to, values: { ...values, total: "size(window)" } } };
+    await sendAndEdit("a", 1, flowWith([{ where: "payload.time > 0" }]));
+    await sendAndEdit("a", 2, flowWith([], withTotal));
+    await sendAndEdit("b", 3, flowWith([], { ...withTotal, batch: { messages: 10 } }));
+    await sendAndEdit("a", 4, flowWith([{ select: { time: "payload.time", device: "'site-' + payload.device" } }]));
+    await site.publish([["plant/a", { device: "a", time: 5 }]]);
+    await site.lists("hours running");
+    assert.equal((await site.flows())[0]?.deadLetters, 1);
+    site.write(flowWith([]));
+    await site.kill();
+    await site.request("/flows/hours/dead-letters/retry", {});
+    await site.lists("hours running");
+    // A key's next hour closes its first hour.
+    await site.publish(["a", "b"].map((device) => [`plant/${device}`, { device, time: 3701 }]));
+    await eventually(async () => {
+      const rows = await sql.query("SELECT readings FROM hours WHERE at = 'epoch' ORDER BY device");
+      assert.equal(rows.map(({ readings }) => String(readings)).join(" "), "1,2,4,5 3");
+    });
+  },
+  { within },
+);
+
+scenario(
   "the windows of version 0.7.0 continue, and that version continues today's windows",
   async () => {
     const main = provideVersion("91d72f66").main ?? "";

@@ -12,6 +12,7 @@ import type { SilenceRequest } from "../windows/silence-step.ts";
 import type { Bridges } from "./bridges.ts";
 import { CrashSuspects } from "./crash-suspects.ts";
 import type { FlowTable } from "./flow-table.ts";
+import { deadLetterClientIdsOf } from "./dead-letters.ts";
 import { Flow } from "./flow.ts";
 import type { FlowTap } from "./flow-tap.ts";
 import type { FlowsDependencies } from "./flows-dependencies.ts";
@@ -120,6 +121,7 @@ export class FlowLifecycle {
     const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
     const stored = {
       retained: this.#dependencies.storage,
+      hasEvictions: this.#dependencies.sessions.has(deadLetterClientIdsOf(name)[1]),
       hasWindows: this.#dependencies.sessions.has(windowsClientIdOf(name)),
       sendWindows: (records: readonly string[]) => this.#thread.post({ kind: "windows", flow: number, records }),
       askSilence: (call: number | null, request: SilenceRequest) =>

@@ -12,8 +12,8 @@ import type { Publication } from "../../../storage/store/mod.ts";
 import type { Streams } from "../../../mqtt/streams/mod.ts";
 import { isBridge } from "../bridge/mqtt-settings.ts";
 import { type CrashSuspects, poisonReason } from "./crash-suspects.ts";
-import { AbandonedWindows } from "./abandoned-windows.ts";
-import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
+import { DeadLetters } from "./dead-letters.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
@@ -55,6 +55,8 @@ export interface FlowDependencies extends WindowDependencies, SilenceDependencie
   readonly sendBirths?: (records: readonly BirthRecord[]) => void;
   /** True if this flow has ever stored Sparkplug births. */
   readonly hasBirths?: boolean;
+  /** See `DeadLettersOptions`. */
+  readonly hasEvictions?: boolean;
   /** The source of the births that precede the flow. */
   readonly retained?: RetainedAccess | undefined;
   /** Loads the streams. Absent, or resolves with null: the broker has no store. */
@@ -93,7 +95,6 @@ export class Flow implements WaitingFlow {
   readonly #dependencies: FlowDependencies;
   readonly #client: LocalClient;
   readonly #deadLetters: DeadLetters;
-  readonly #abandoned: AbandonedWindows;
   readonly #rejected: RejectedMessages;
   readonly #births: StoredBirths | null;
   readonly #windows: StoredWindows | null;
@@ -139,11 +140,15 @@ export class Flow implements WaitingFlow {
     });
     this.#recent = new RecentMessages(dependencies.wallTimeOf);
     const { name, queue, batch, dead_letters: deadLetters } = definition;
-    const { openClient, clock, logger } = dependencies;
+    const { openClient, hasEvictions, clock, logger } = dependencies;
     this.#batches = new FlowBatches(definition, clock, () => this.#advance());
     const windowBatches = this.#batches.heldMax;
-    this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages ?? Infinity, openClient });
-    this.#abandoned = new AbandonedWindows(definition, this.#deadLetters, dependencies.clock);
+    this.#deadLetters = new DeadLetters({
+      flow: name,
+      messagesMax: deadLetters.messages ?? Infinity,
+      hasEvictions,
+      openClient,
+    });
     this.#client = openClient({
       clientId: `$flow/${name}`,
       refusesWhenFull: queue.when_full === "refuse",
@@ -159,7 +164,7 @@ export class Flow implements WaitingFlow {
     this.#rejected = new RejectedMessages({
       flow: name,
       client: this.#client,
-      deadLetters: this.#deadLetters,
+      deadLetters: this.#deadLetters.rejected,
       clock,
       logger,
     });
@@ -236,7 +241,7 @@ export class Flow implements WaitingFlow {
       ...this.#windows?.read(),
       dead: this.#rejected.stored,
       expired,
-      dropped: dropped + (this.#sources?.lost ?? 0),
+      dropped: dropped + this.#deadLetters.droppedWindows + (this.#sources?.lost ?? 0),
       errors: this.#errors,
       queuedMessages: session.queued + taken + this.held.total.messages,
       queuedBytes: session.queuedBytes + this.#client.takenBytes + this.held.total.queuedBytes,
@@ -245,7 +250,7 @@ export class Flow implements WaitingFlow {
       almostFull: this.#almostFull,
       deadLetters: this.#deadLetters.messages,
       ...(failing > 0 && { failing }),
-      deadLettersFull: this.#deadLetters.isFull,
+      deadLettersFull: this.#deadLetters.rejected.isFull,
       ...(this.#sources === null ? {} : { streamLag: this.#sources.lag }),
     };
     return this.source?.describe(status) ?? status;
@@ -271,7 +276,7 @@ export class Flow implements WaitingFlow {
     this.#rejected.requeue(deferred, result.deferredSummary ?? "");
     if (result.births !== undefined) this.#births?.store(result.births);
     if (result.windows !== undefined) this.#windows?.store(result.windows);
-    if (result.windows !== undefined) this.#abandoned.store(result.windows.abandoned);
+    this.#deadLetters.addWindows(result.windows?.abandoned ?? [], this.definition, this.#dependencies.clock);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
     // queues.
     const rejected = new Set([...dead, ...deferred].map(({ index }) => index)).size;
@@ -454,24 +459,25 @@ export class Flow implements WaitingFlow {
   /** Moves dead letters to the end of the queue, to be written again. */
   retryDeadLetters(count: number): Promise<number> {
     const { session } = this.#client;
-    return this.#deadLetters.remove(Math.min(count, session.room), (publication) =>
+    return this.#deadLetters.rejected.remove(Math.min(count, session.room), (publication) =>
       session.takeOver(publication, syntheticSubscription(session)),
     );
   }
 
   /** Moves the dead letters with these IDs back into the queue, as far as it has room. */
-  retryChosenDeadLetters(ids: readonly string[]): Promise<number> {
+  async retryChosenDeadLetters(ids: readonly string[]): Promise<number> {
     const { session } = this.#client;
-    return this.#deadLetters.removeChosen(ids, (publication) => {
+    const left = await this.#deadLetters.rejected.removeChosen(ids, (publication) => {
       if (session.room <= 0) return false;
       session.takeOver(publication, syntheticSubscription(session));
       return true;
     });
+    return ids.length - left.length;
   }
 
   /** Makes a dead letter of the message whose write keeps failing. */
   async skip(): Promise<SkipResult> {
-    if (this.#deadLetters.isFull)
+    if (this.#deadLetters.rejected.isFull)
       return { ok: false, error: "the dead-letter queue is full; retry or delete dead letters first" };
     const outcome = this.held.skip();
     if (outcome === "writing") return { ok: false, error: "the message is being retried right now; try again" };
@@ -520,9 +526,8 @@ export class Flow implements WaitingFlow {
     return this.#recent.take();
   }
 
-  /** Removes what the flow has of a deleted tenant outside its queue and its thread. */
-  forgetTenant(tenant: string): void {
-    this.#abandoned.forgetTenant(tenant);
+  /** Drops the samples, which may have messages of a deleted tenant. */
+  clearRecent(): void {
     this.#recent.clear();
   }
 
@@ -592,7 +597,7 @@ export class Flow implements WaitingFlow {
   ): void {
     this.#consecutiveDead += dead.length;
     const stored = this.#rejected.store(dead, summary, messageAt);
-    if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters)) return;
+    if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters.rejected)) return;
     this.pause("too many dead letters; retry or delete them, and resume the flow");
     const { name: flow } = this.definition;
     const { logger } = this.#dependencies;

@@ -30,6 +30,7 @@ import { later, type SentMessage, type SentReport } from "./flow-source.ts";
 import { appendRecord } from "./stored-births.ts";
 import type { ModelForce } from "../../rules/mod.ts";
 import { stateClientIdsOf, windowsClientIdOf } from "./stored-windows.ts";
+import { deletionRecord } from "../windows/window-log.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
 import type { MoveNames } from "./queue-move.ts";
@@ -242,12 +243,24 @@ export class Flows {
     }
   }
 
-  /** Removes the Sparkplug births, the windows and the samples of a deleted tenant. */
+  /** True if the store has windows of this flow, or keys of its `silence` step. */
+  hasWindows(name: string): boolean {
+    return (this.#dependencies.sessions.get(windowsClientIdOf(name))?.load ?? 0) > 0;
+  }
+
+  /** Deletes the windows of a tenant, before any further message can evict them. Call in {@link whileClosed}. */
+  deleteWindows(name: string, tenant: string): void {
+    const { sessions, clock } = this.#dependencies;
+    const log = this.hasWindows(name) ? sessions.get(windowsClientIdOf(name)) : undefined;
+    if (log !== undefined) appendRecord(log, deletionRecord(tenant), clock.now(), "windows");
+  }
+
+  /** Removes the Sparkplug births and the samples of a deleted tenant. Version 0.8.0 needs the marker for windows too. */
   forgetTenant(tenant: string): void {
     const { sessions, clock } = this.#dependencies;
     for (const [clientId, queue] of sessions) {
       const name = clientId.replace("$flow/", "");
-      this.get(name)?.forgetTenant(tenant);
+      this.get(name)?.clearRecent();
       // The time windows of an orphaned queue may continue later.
       const state = this.#ownerOf(name).kind === "none" ? [windowsClientIdOf(name)] : stateClientIdsOf(name);
       if (!state.some((id) => sessions.has(id))) continue;

@@ -7,7 +7,7 @@ import type { Streams } from "../../../mqtt/streams/mod.ts";
 import type { StreamCursor } from "../../../storage/store/mod.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
 import { queueDefaults } from "../definition/flow-keys.ts";
-import { DeadLetters } from "./dead-letters.ts";
+import { deadLetterClientIdsOf, DeadLetters } from "./dead-letters.ts";
 import { type FlowState, type FlowStatus, isAlmostFull } from "./flow-status.ts";
 import { OrphanedWindows } from "./orphaned-windows.ts";
 import { type MoveNames, moveOf, QueueMove, type QueueMoveDependencies } from "./queue-move.ts";
@@ -93,7 +93,7 @@ export class InactiveQueues {
     const { sessions } = this.#dependencies;
     return {
       messages: sessions.get(`$flow/${name}`)?.load ?? 0,
-      deadLetters: sessions.get(`$dead/${name}`)?.load ?? 0,
+      deadLetters: deadLetterClientIdsOf(name).reduce((sum, clientId) => sum + (sessions.get(clientId)?.load ?? 0), 0),
     };
   }
 
@@ -127,9 +127,15 @@ export class InactiveQueues {
   deadLettersOf(flow: string): DeadLetters | null {
     const { sessions, openClient, ownerOf } = this.#dependencies;
     const isClosing = sessions.get(`$flow/${flow}`)?.online === true;
-    if (!sessions.has(`$dead/${flow}`) || ownerOf(flow).kind === "active" || isClosing) return null;
+    const [hasRejected, hasEvictions] = deadLetterClientIdsOf(flow).map((clientId) => sessions.has(clientId));
+    if (hasRejected !== true || ownerOf(flow).kind === "active" || isClosing) return null;
     if (this.isMoving(flow)) return null;
-    return (this.#inactiveOf(flow).deadLetters ??= new DeadLetters({ flow, messagesMax: Infinity, openClient }));
+    return (this.#inactiveOf(flow).deadLetters ??= new DeadLetters({
+      flow,
+      messagesMax: Infinity,
+      hasEvictions,
+      openClient,
+    }));
   }
 
   /** What the target of a move must be able to continue. */
@@ -162,7 +168,7 @@ export class InactiveQueues {
     const { sessions, logger } = this.#dependencies;
     this.release(name);
     logger.warn("orphaned flow queue deleted", { flow: name, ...this.countsOf(name) });
-    const clientIds = [`$flow/${name}`, `$dead/${name}`, ...stateClientIdsOf(name)];
+    const clientIds = [`$flow/${name}`, ...deadLetterClientIdsOf(name), ...stateClientIdsOf(name)];
     const found = clientIds.flatMap((clientId) => sessions.get(clientId) ?? []);
     const clients = found.map((session) => this.#open(session));
     for (const client of clients) client.deleteSession();

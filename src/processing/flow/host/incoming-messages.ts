@@ -4,7 +4,7 @@ import type { Publication } from "../../../storage/store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import { isVendorFilter, remoteFilterMatches } from "../bridge/remote-filters.ts";
 import type { SourceFilter } from "../bridge/remote-subscriptions.ts";
-import { syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
 import type { FlowsDependencies } from "./flows-dependencies.ts";
 
 /** The result of {@link IncomingMessages.store}. */

@@ -5,25 +5,13 @@ import type { FlowDefinition } from "../definition/flow-definition.ts";
 /** A flow with a small queue still has room for this many dead letters. */
 const keptLettersMin = 10_000;
 
-/** Returns true if a flow that drops no rejected message must pause, so that its dead letters stay bounded. */
+/** Returns true if a dead-letter queue without its own limit has reached the limits of the flow's queue. */
 export function isOutOfRoom(
   { queue, dead_letters: deadLetters }: Pick<FlowDefinition, "queue" | "dead_letters">,
   { messages, bytes }: { readonly messages: number; readonly bytes: number },
 ): boolean {
   if (deadLetters.messages !== null || messages < keptLettersMin) return false;
   return messages >= queue.messages || bytes >= queue.bytes;
-}
-
-/**
- * Returns true if the dead letter of an abandoned window is kept. A fleet whose keys come and go causes such letters
- * without end, so they get only half of the room: they neither pause the flow, nor displace rejected messages.
- */
-export function keepsAbandoned(
-  definition: Pick<FlowDefinition, "queue" | "dead_letters">,
-  { messages, bytes }: { readonly messages: number; readonly bytes: number },
-): boolean {
-  const doubled = { messages: 2 * messages, bytes: 2 * bytes };
-  return doubled.messages < (definition.dead_letters.messages ?? Infinity) && !isOutOfRoom(definition, doubled);
 }
 
 /** Returns true if the dead letters since the last written message have reached `pause_after`. */

@@ -16,7 +16,8 @@ import { mayHaveCursor } from "../definition/stream-address.ts";
 import { unwrap, wrap } from "../retry-envelope.ts";
 import { birthsPublisher, deletedTenantOf } from "../steps/decode-step.ts";
 import { movedDeletionRecord, movedRecord } from "../windows/window-log.ts";
-import { syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
+import { deadLetterClientIdsOf } from "./dead-letters.ts";
 import { appendRecord, birthsClientIdOf } from "./stored-births.ts";
 import { windowsClientIdOf } from "./stored-windows.ts";
 import { positionMove } from "./stream-positions.ts";
@@ -98,7 +99,7 @@ export class QueueMove {
     const transfer = this.#transfer;
     const target = this.#open(`$flow/${to}`);
     if (this.transfer.subscriptions.size === 0) {
-      const [letters, targetLetters] = [this.#open(`$dead/${from}`), this.#open(`$dead/${to}`)];
+      const letters = this.#openDeadLetters();
       const source = this.#open(`$flow/${from}`);
       if (!(await this.#movePositions(source, target))) return false;
       const logs = sessions.has(windowsClientIdOf(from))
@@ -106,12 +107,12 @@ export class QueueMove {
         : [];
       // The deletion of a tenant must follow all moved windows in the target's log.
       const merge = (): number => ((logs[0]?.session.load ?? 0) > 0 ? 0 : this.#merge(source, target, logs[1]));
-      const step = (): number => append(letters, targetLetters) + this.#moveWindows(logs) + merge();
-      const hasMerged = await this.#drain([letters, source, target, ...logs.slice(0, 1)], step, () => {
+      const moveLetters = (): number => letters.reduce((sum, pair) => sum + append(...pair), 0);
+      const step = (): number => moveLetters() + this.#moveWindows(logs) + merge();
+      const emptied = [...letters.map(([queue]) => queue), source, ...logs.slice(0, 1)];
+      const hasMerged = await this.#drain([...emptied, target], step, () => {
         handOverSubscriptions(target, transfer);
-        letters.deleteSession();
-        source.deleteSession();
-        logs[0]?.deleteSession();
+        for (const queue of emptied) queue.deleteSession();
         if (sessions.has(birthsClientIdOf(from))) this.#open(birthsClientIdOf(from)).deleteSession();
       });
       if (!hasMerged) return false;
@@ -122,6 +123,14 @@ export class QueueMove {
       transfer.deleteSession();
       this.stop();
     });
+  }
+
+  /** Opens each dead-letter queue that the source has, together with that queue of the target. */
+  #openDeadLetters(): (readonly [source: LocalClient, target: LocalClient])[] {
+    const [rejected, evicted] = deadLetterClientIdsOf(this.names.from);
+    const [targetRejected, targetEvicted] = deadLetterClientIdsOf(this.names.to);
+    const pair = [this.#open(rejected), this.#open(targetRejected)] as const;
+    return this.#dependencies.sessions.has(evicted) ? [pair, [this.#open(evicted), this.#open(targetEvicted)]] : [pair];
   }
 
   /** Also unsubscribes the source. Resolves to false if the move was stopped. */

@@ -1,6 +1,6 @@
 import type { Clock, Logger } from "../../../foundation/base/mod.ts";
 import type { LocalClient } from "../../../mqtt/session/mod.ts";
-import { type DeadLetters, syntheticSubscription } from "./dead-letters.ts";
+import { type DeadLetterQueue, syntheticSubscription } from "./dead-letter-queue.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
 import type { QueuedMessage } from "./held-topics.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
@@ -9,7 +9,7 @@ import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
 export interface RejectionDependencies {
   readonly flow: string;
   readonly client: LocalClient;
-  readonly deadLetters: DeadLetters;
+  readonly deadLetters: DeadLetterQueue;
   readonly clock: Clock;
   readonly logger: Logger;
 }

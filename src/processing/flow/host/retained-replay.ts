@@ -2,7 +2,7 @@ import type { Clock, Timer } from "../../../foundation/base/mod.ts";
 import { filterCovers, localName, type TopicFilter } from "../../../foundation/protocol/mod.ts";
 import type { LocalSession } from "../../../mqtt/session/mod.ts";
 import type { Publication, RetainedCursor, RetainedStore } from "../../../storage/store/mod.ts";
-import { syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
 
 /** Settings and dependencies of a {@link RetainedReplay}. */
 export interface RetainedReplayOptions {

@@ -3,7 +3,7 @@ import { birthLimits, type BirthRecord, sparkplugTopicOf } from "../../rules/mod
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../../mqtt/session/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
 import { birthsPublisher, matchesBirth, retainedBirthMarker } from "../steps/decode-step.ts";
-import { syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
 import { type RetainedAccess, retainedBirths } from "./retained-births.ts";
 
 /** Births that a full queue still accepts. Beyond these limits, it drops them and forgets all earlier births. */

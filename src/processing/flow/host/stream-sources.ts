@@ -20,7 +20,7 @@ import { DropReason, type LocalClient } from "../../../mqtt/session/mod.ts";
 import type { StreamCursor, StreamPosition } from "../../../storage/store/mod.ts";
 import type { KnownDestination, Offer, StreamMessage, StreamReader, Streams } from "../../../mqtt/streams/mod.ts";
 import { mayHaveCursor, streamAddressOf } from "../definition/stream-address.ts";
-import { syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
 import { type ReadRanges, readRangesOf, writeReadRanges } from "./stream-positions.ts";
 import { withArrival } from "./with-arrival.ts";
 

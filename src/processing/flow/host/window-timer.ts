@@ -5,7 +5,7 @@ import type { LocalClient } from "../../../mqtt/session/mod.ts";
 import { wrap } from "../retry-envelope.ts";
 import { messageOfWindow } from "../windows/closed-window.ts";
 import type { WindowOutcome } from "../windows/window-step.ts";
-import { syntheticSubscription } from "./dead-letters.ts";
+import { syntheticSubscription } from "./dead-letter-queue.ts";
 import type { StreamSources } from "./stream-sources.ts";
 
 /** Dependencies of a {@link WindowTimer}. */

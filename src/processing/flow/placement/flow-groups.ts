@@ -6,6 +6,7 @@ import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { SecretSources } from "../../../foundation/outbound/mod.ts";
 import { ownersOf } from "../host/bridge-owners.ts";
 import { topicFilterOf } from "../definition/stream-address.ts";
+import { deadLetterClientIdsOf } from "../host/dead-letters.ts";
 import { stateClientIdsOf } from "../host/stored-windows.ts";
 import { pauseClientIdOf } from "../host/stored-pauses.ts";
 
@@ -75,7 +76,7 @@ export function writesFiles({ connection }: FlowDefinition): boolean {
 /** The client identifiers of all in-process sessions that a flow may have. */
 export function sessionsOfFlow(flow: FlowDefinition): readonly string[] {
   const { name, source } = flow;
-  const queues = [`$flow/${name}`, `$dead/${name}`, ...stateClientIdsOf(name)];
+  const queues = [`$flow/${name}`, ...deadLetterClientIdsOf(name), ...stateClientIdsOf(name)];
   const ownRecord = source?.connection?.system === "mqtt" ? `${source.connection.name}/${name}` : undefined;
   const record = bridgeOf(flow)?.name ?? ownRecord;
   return [...queues, ...(record === undefined ? [] : [`$bridge/${record}`]), pauseClientIdOf(name)];

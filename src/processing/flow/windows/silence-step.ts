@@ -72,7 +72,10 @@ const reportsMax = 2000;
 /** The watched time is stored this often per period. A crash loses the rest, which can only postpone a report. */
 const savesPerPeriod = 20;
 
-const evicted = "silence: evicted while the key was watched, so its silence is not reported; raise max_bytes";
+const evictions = {
+  watched: "silence: evicted while the key was watched, so its silence is not reported; raise max_bytes",
+  silent: "silence: evicted while the key was silent, so its return is not reported; raise max_bytes",
+} as const;
 
 class LastMessage implements WindowContent {
   readonly spareBytes = 0;
@@ -242,15 +245,15 @@ export class SilenceStep {
     return "null";
   }
 
-  /** A key whose silence has not been reported leaves a report if that is due, and otherwise a dead letter. */
+  /** Leaves a dead letter, because the key's next report will be missing. A silence that is due is reported first. */
   #evict(window: Window<LastMessage>): void {
-    const { key, at, content } = window;
-    if (content.isSilent) return;
-    if (this.#clock.deadlineAfter(content.watched) <= this.#clock.at(this.#seenTo)) return this.#fallSilent(window);
+    const { at, content } = window;
+    if (!content.isSilent && this.#clock.deadlineAfter(content.watched) <= this.#clock.at(this.#seenTo))
+      this.#fallSilent(window);
     this.#live?.delete(window);
-    const [head = "", value] = content.latest.split("\n");
-    const payload = `{"key":${localName(key)},"value":${value},"lastAt":"${new Date(at).toISOString()}"}`;
-    this.#table.abandon({ head, payload, at, reason: evicted });
+    const [head = ""] = content.latest.split("\n");
+    const payload = payloadOf(window);
+    this.#table.abandon({ head, payload, at, reason: content.isSilent ? evictions.silent : evictions.watched });
   }
 
   #fallSilent(window: Window<LastMessage>): void {
@@ -259,13 +262,14 @@ export class SilenceStep {
     this.#report(window);
   }
 
-  #report({ key, at, content: { latest, isSilent } }: Window<LastMessage>): void {
-    const [head = "", value] = latest.split("\n");
-    const lastAt = new Date(at).toISOString();
+  #report(window: Window<LastMessage>): void {
+    const { at, content } = window;
+    const { isSilent } = content;
+    const [head = ""] = content.latest.split("\n");
     this.#reports.push({
       // The message with which a key returns can also be its last message before the next silence.
       head: isSilent ? head : headAfter(head, null, 0),
-      payload: `{"key":${localName(key)},"silent":${isSilent},"value":${value},"lastAt":"${lastAt}"}`,
+      payload: payloadOf(window),
       start: isSilent ? at + this.#periodMilliseconds : at,
       offset: 0,
       firstId: null,
@@ -309,6 +313,12 @@ export class SilenceStep {
     const next = found.length > limit ? (page.at(-1)?.key ?? null) : null;
     return { items: page.map(silentKeyOf), next, keys: this.#keys.windows.size, silentKeys };
   }
+}
+
+/** The payload of a report or a dead letter. */
+function payloadOf({ key, at, content: { latest, isSilent } }: Window<LastMessage>): string {
+  const [, value] = latest.split("\n");
+  return `{"key":${localName(key)},"silent":${isSilent},"value":${value},"lastAt":"${new Date(at).toISOString()}"}`;
 }
 
 function silentKeyOf({ key, at, content }: Window<LastMessage>): SilentKey {

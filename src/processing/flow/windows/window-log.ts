@@ -36,7 +36,7 @@ export type WindowEntry =
       unwritten?: number,
     ]
   | readonly [action: "delete", step: string, key: string]
-  /** Only in a moved record: deletes a tenant's windows in all steps of that record's flow. */
+  /** Deletes a tenant's windows in all steps of the record's flow, including the windows that were moved there. */
   | readonly [action: "deleteTenant", step: "", tenant: string];
 
 /** A record of another flow. Its name starts with a slash, so version 0.7.0 ignores it like an unknown step. */
@@ -47,9 +47,14 @@ export function movedRecord(from: string, record: string): string {
   return `[["moved",${JSON.stringify(`/${from}`)},${record}]]`;
 }
 
+/** The record that deletes a tenant's windows. */
+export function deletionRecord(tenant: string): string {
+  return JSON.stringify([["deleteTenant", "", tenant] satisfies WindowEntry]);
+}
+
 /** The record that deletes a tenant's windows among the moved records of the flow `from`. */
 export function movedDeletionRecord(from: string, tenant: string): string {
-  return movedRecord(from, JSON.stringify([["deleteTenant", "", tenant] satisfies WindowEntry]));
+  return movedRecord(from, deletionRecord(tenant));
 }
 
 /** The entries of a record, each with the flows from which it was moved. That is empty for the log's own entries. */

@@ -129,8 +129,8 @@ export class WindowTable {
   #latest = -Infinity;
   #warnedAt = -Infinity;
   #shedWarnedAt = -Infinity;
-  /** True until a log with moved records has been rewritten. To merge them again would count readings twice. */
-  #hasMoved = false;
+  /** A second merge of moved records would count readings twice, and a deleted tenant's readings must leave the log. */
+  #needsRewrite = false;
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -178,9 +178,11 @@ export class WindowTable {
       for (const [origin, entry] of entriesOf(text)) {
         const [action, name, key] = entry;
         const step = this.#steps.get(name) ?? addStep?.(name);
-        this.#hasMoved ||= origin !== "";
+        this.#needsRewrite ||= origin !== "" || action === "deleteTenant";
         if (action === "deleteTenant") {
-          for (const [path, copy] of moved) if (path.startsWith(`${origin}/`)) this.forgetTenant(copy, key);
+          const copies = [...moved].flatMap(([path, copy]) => (path.startsWith(`${origin}/`) ? [copy] : []));
+          for (const { windows } of origin === "" ? [...this.#steps.values(), ...copies] : copies)
+            for (const window of windows.values()) if (tenantOf(window.key) === key) removeWindow(window);
         } else if (step !== undefined && origin !== "") {
           const copy = moved.get(`${origin}/${name}`) ?? emptyStep(step);
           moved.set(`${origin}/${name}`, copy);
@@ -318,8 +320,8 @@ export class WindowTable {
       const roomBytes = step.withSpare.size === 0 ? 0 : Math.min(step.bytes, Math.max(0, step.bytesMax - step.bytes));
       charactersMax += step.bytes + step.exemptBytes + roomBytes;
     }
-    const dropped = this.#dropOldRecords(this.#hasMoved ? -Infinity : charactersMax);
-    this.#hasMoved = false;
+    const dropped = this.#dropOldRecords(this.#needsRewrite ? -Infinity : charactersMax);
+    this.#needsRewrite = false;
     const appended: string[][] = [];
     let record: LogRecord | null = null;
     const write = (entry: Entry): LogRecord => {

@@ -3,12 +3,17 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
-import { keepsAbandoned } from "./pause-policy.ts";
+import { deletionRecord } from "../windows/window-log.ts";
+import { QueueMove } from "./queue-move.ts";
+import { appendRecord } from "./stored-births.ts";
+import { windowsClientIdOf } from "./stored-windows.ts";
 
 const triples = [{ window: { length: 3, stride: 3, max_bytes: 10_000 } }];
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 
-async function lettersOf({ flow }: WindowedFlow): Promise<{ key: string; window: number[]; value: number }[]> {
+async function lettersOf({
+  flow,
+}: WindowedFlow): Promise<{ key: string; window: number[]; value: number; silent: boolean }[]> {
   return (await flow.deadLetters.list(1000)).map(({ payload }) => JSON.parse(String(payload)) as never);
 }
 
@@ -52,18 +57,63 @@ describe("windows with length beyond max_bytes", () => {
     await using setup = new WindowedFlow(triples);
     await setup.broker.actions.publish({ tenant: "acme", topic: "t", payload: "1", qos: 1 });
     await setup.wait(1);
-    setup.flow.forgetTenant("acme");
+    setup.flow.close();
+    const log = setup.broker.shard.sessions.local.get(windowsClientIdOf("pumps")) ?? assert.fail();
+    appendRecord(log, deletionRecord("acme"), setup.broker.clock.now(), "windows");
+    setup.open(triples);
     for (const key of range(40)) await setup.send([1, 2, 3], `${key}`);
     assert.deepEqual(await lettersOf(setup), []);
   });
 
-  it("take only half of the room of the dead letters", () => {
-    const queue = { messages: 100_000, bytes: 1e9, when_full: "refuse" } as const;
-    const keeps = (limit: number | null, messages: number, bytes = 0): boolean =>
-      keepsAbandoned({ queue, dead_letters: { messages: limit, pause_after: null } }, { messages, bytes });
-    assert.deepEqual([keeps(null, 49_999), keeps(null, 50_000), keeps(null, 5000, 5e8)], [true, false, false]);
-    assert.deepEqual([keeps(10, 4), keeps(10, 5)], [true, false]);
+  it("keep their dead letters through a move, where they can be deleted by ID", async () => {
+    await using setup = new WindowedFlow(triples);
+    for (const key of range(40)) await setup.send([key], `${key}`);
+    const letters = await lettersOf(setup);
+    setup.flow.close();
+    const { shard, clock } = setup.broker;
+    const [openClient, sessions] = [shard.openLocalClient.bind(shard), shard.sessions.local];
+    const done = new QueueMove(
+      { from: "pumps", to: "next" },
+      { openClient, sessions, clock, wallTimeOf: Number },
+    ).run();
+    while (sessions.has("$flow/next/from/pumps")) await setup.broker.advance(0.01);
+    assert.equal(await done, true);
+    const { deadLetters } = setup.open(triples, "window", "next");
+    assert.deepEqual([await lettersOf(setup), sessions.has("$dead/pumps/evicted")], [letters, false]);
+    assert.equal(await deadLetters.deleteChosen([(await deadLetters.list(1))[0]?.id ?? ""]), 1);
+    assert.deepEqual(await lettersOf(setup), letters.slice(1));
   });
+});
+
+describe("a fleet whose keys come and go", () => {
+  const steps = [{ for_each: "payload" }, { window: { length: 3, key: "item", value: "item", max_bytes: 10_000 } }];
+  const queue = { messages: 10_000, bytes: 1e9, when_full: "refuse" } as const;
+  for (const [name, limits, limit] of [
+    ["the limit of its queue", { queue }, 10_000],
+    ["dead_letters.messages", { dead_letters: { messages: 100, pause_after: null } }, 100],
+  ] as const) {
+    it(`loses no eviction below ${name}, and beyond it neither pauses nor displaces a rejected message`, async () => {
+      await using setup = new WindowedFlow(steps, "window", limits);
+      let next = 0;
+      const churn = async (keys: number): Promise<void> => {
+        for (const _ of range(10)) await setup.send([range(keys / 10).map(() => next++)]);
+      };
+      await churn(limit);
+      const below = setup.flow.read();
+      assert.deepEqual([below.deadLetters > limit - 40, below.dropped], [true, 0]);
+      await churn(100);
+      const { deadLetters, dropped } = setup.flow.read();
+      assert.deepEqual([deadLetters, dropped > 60], [limit, true]);
+      setup.edit(steps);
+      await setup.send(["no list", [-1, -1, -1]]);
+      const [first] = await setup.flow.deadLetters.list(1);
+      assert.deepEqual([String(first?.payload), setup.results], ['"no list"', [[-1, -1, -1]]]);
+      assert.deepEqual(
+        [setup.flow.read().state, await setup.flow.deadLetters.delete(Infinity)],
+        ["running", limit + 1],
+      );
+    });
+  }
 });
 
 describe("the incomplete window of an idle key", () => {
@@ -105,7 +155,20 @@ describe("a silence step beyond max_bytes", () => {
       }
       setup.flow.resume();
       await setup.wait(25);
-      assert.deepEqual([setup.results, setup.flow.read().deadLetters], [range(60), 0]);
+      assert.deepEqual([setup.results, (await lettersOf(setup)).filter(({ silent }) => !silent)], [range(60), []]);
     });
   }
+
+  it("reports the return of each silent key, or has named the key in a dead letter", async () => {
+    await using setup = new WindowedFlow(steps, "[key, silent]");
+    for (const key of range(30)) {
+      await setup.send([key], `${key}`);
+      await setup.wait(21);
+    }
+    const evicted = (await lettersOf(setup)).map(({ key }) => key);
+    for (const key of range(30).toReversed()) await setup.send([key], `${key}`);
+    await setup.wait(1);
+    const returned = (setup.results as [string, boolean][]).flatMap(([key, silent]) => (silent ? [] : [key]));
+    assert.deepEqual([...evicted, ...returned.toReversed()].map(Number), range(30));
+  });
 });

@@ -8,11 +8,11 @@ import { MemoryBroker } from "../../../../test/fixtures/shard/memory-broker.ts";
 import { noVisitor, testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { BreakableStore } from "../../../../test/fixtures/store/breakable-store.ts";
 import { LocalJournal, Publication } from "../../../storage/store/mod.ts";
-import { DeadLetters } from "./dead-letters.ts";
+import { DeadLetterQueue } from "./dead-letter-queue.ts";
 
-function lettersOf(broker: MemoryBroker): DeadLetters {
+function lettersOf(broker: MemoryBroker): DeadLetterQueue {
   const openClient = broker.shard.openLocalClient.bind(broker.shard);
-  return new DeadLetters({ flow: "readings", messagesMax: 10, openClient });
+  return new DeadLetterQueue({ clientId: "$dead/readings", messagesMax: 10, openClient });
 }
 
 /** A message that expires after a minute. */
