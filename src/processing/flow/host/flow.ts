@@ -33,7 +33,7 @@ import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable } from "../steps/unparsable.ts";
 import { MessageSkips, type SkipResult } from "./message-skips.ts";
-import { hasFailedTooOften, isOutOfRoom } from "./pause-policy.ts";
+import { FlowPause } from "./flow-pause.ts";
 import { passFlow } from "../sinks/hops.ts";
 import { mayOverfill, type WaitingFlow } from "./deadlock.ts";
 import { WindowTimer } from "./window-timer.ts";
@@ -105,13 +105,7 @@ export class Flow implements WaitingFlow {
   #isLoadingBirths = false;
   readonly #recent: RecentMessages;
   readonly #batches: FlowBatches;
-  /** Paused by an operator, or because of dead letters. */
-  #isPaused: boolean;
-  #isPausedByOperator = false;
-  /** Why the flow paused itself; empty if it did not. */
-  #pauseReason = "";
-  /** The dead letter that caused the pause. */
-  #pausedBy: DeadMessage | undefined;
+  readonly #pause: FlowPause;
   #update: WriterUpdate = { state: "running" };
   #almostFull = false;
   readonly #countedSince: number;
@@ -119,8 +113,6 @@ export class Flow implements WaitingFlow {
   #filtered = 0;
   #errors = 0;
   #unparsable = noUnparsable;
-  /** Dead letters since the last written message. */
-  #consecutiveDead = 0;
   /** Called when the flow thread has completed all batches, or cannot write at the moment. */
   #onIdle: () => void = () => {};
 
@@ -128,14 +120,14 @@ export class Flow implements WaitingFlow {
     this.definition = definition;
     this.#countedSince = dependencies.clock.wallTime();
     this.#dependencies = dependencies;
-    this.#isPaused = definition.paused;
+    this.#pause = new FlowPause(definition, dependencies.logger, () => this.source?.pause());
     this.source = dependencies.source ?? null;
     this.skips = new MessageSkips(dependencies.clock, (request) => dependencies.skip?.(request));
     this.held = new HeldTopics({
       batch: definition.batch,
       send: (request) => dependencies.sendHeld?.(request),
       onFinished: (messages, result) => this.#finishHeld(messages, result),
-      isPaused: () => this.#isPaused,
+      isPaused: () => this.#pause.isPaused,
       clock: dependencies.clock,
     });
     this.#recent = new RecentMessages(dependencies.wallTimeOf);
@@ -190,7 +182,7 @@ export class Flow implements WaitingFlow {
       return null;
     }
     const { streams = () => Promise.resolve(null), clock, logger } = this.#dependencies;
-    const isPaused = (): boolean => this.#isPaused;
+    const isPaused = (): boolean => this.#pause.isPaused;
     const onGap = (): void => this.#births?.noteGap();
     return new StreamSources({ flow: this.definition.name, filters, client, streams, isPaused, onGap, clock, logger });
   }
@@ -230,9 +222,9 @@ export class Flow implements WaitingFlow {
     const status: FlowStatus = {
       name,
       connection: connection.name,
-      state: this.#isPaused ? "paused" : this.#update.state,
+      state: this.#pause.isPaused ? "paused" : this.#update.state,
       error: this.#error,
-      ...(this.#isPausedByOperator && { isPausedByOperator: true }),
+      ...(this.#pause.isByOperator && { isPausedByOperator: true }),
       ...(detail === undefined ? {} : { errorDetail: detail }),
       countedSince: this.#countedSince,
       written: this.#written,
@@ -284,9 +276,7 @@ export class Flow implements WaitingFlow {
     if (this.source?.hasSenders === true) this.#respondToSenders(result, finished);
     this.#acknowledge(result.held ?? [], finished);
     if (result.windows !== undefined) this.#windowTimer?.onBatch(finished, result.windows);
-    if (written > 0) this.#consecutiveDead = 0;
-    if (dead.length > 0 && hasFailedTooOften(this.definition, this.#consecutiveDead))
-      this.#pauseOnError(deadSummary, dead.at(-1));
+    this.#pause.onBatch(written, dead, deadSummary);
     this.#advance();
     this.#sources?.wake();
     this.source?.wake();
@@ -381,18 +371,11 @@ export class Flow implements WaitingFlow {
 
   /** Stops writing after the in-flight batches. @param reason the error; empty for a manual pause */
   pause(reason = ""): void {
-    this.#isPaused = true;
-    if (reason === "") this.#isPausedByOperator = true;
-    else this.#pauseReason = reason;
-    this.source?.pause();
+    this.#pause.begin(reason);
   }
 
   resume(): void {
-    this.#isPaused = false;
-    this.#isPausedByOperator = false;
-    this.#pauseReason = "";
-    this.#pausedBy = undefined;
-    this.#consecutiveDead = 0;
+    this.#pause.end();
     if (this.#update.state !== "running") this.#dependencies.tryNow();
     this.held.retryNow();
     this.source?.resume();
@@ -413,7 +396,7 @@ export class Flow implements WaitingFlow {
   }
 
   get waitsFor(): readonly Flow[] {
-    return this.#isPaused ? [] : this.#refusedBy.filter((flow) => flow.#isFull);
+    return this.#pause.isPaused ? [] : this.#refusedBy.filter((flow) => flow.#isFull);
   }
 
   /** True if this flow may publish beyond the limits of the queues that refuse it. */
@@ -433,22 +416,21 @@ export class Flow implements WaitingFlow {
 
   /** Why the flow is paused: empty for a manual pause, null if it is not paused. */
   get pauseReason(): string | null {
-    return this.#isPaused ? this.#pauseReason : null;
+    return this.#pause.isPaused ? this.#pause.error : null;
   }
 
   /** See `StoredPauses.read`. */
   get storedPause(): string | null | undefined {
-    if (this.#isPausedByOperator) return "";
-    return this.pauseReason === "" ? undefined : this.pauseReason;
+    return this.#pause.stored;
   }
 
   get #error(): string {
-    if (this.#pauseReason !== "") return this.#pauseReason;
+    if (this.#pause.error !== "") return this.#pause.error;
     return this.#update.state === "running" ? (this.#sources?.problem ?? "") : this.#update.error;
   }
 
   get #errorDetail(): string | undefined {
-    if (this.#pauseReason !== "") return this.#pausedBy?.reason;
+    if (this.#pause.error !== "") return this.#pause.errorDetail;
     return this.#update.state === "running" ? undefined : this.#update.detail;
   }
 
@@ -493,7 +475,7 @@ export class Flow implements WaitingFlow {
   /** Closes the flow after its in-flight writes, which would otherwise be repeated. Then calls `then`. */
   finish(then: () => void, milliseconds: number = finishMilliseconds): void {
     const isWriting = this.#batches.inFlight > 0 && this.#update.state === "running";
-    this.#isPaused = true;
+    this.#pause.close();
     this.source?.pause();
     const timer = this.#dependencies.clock.after(milliseconds, () => this.#onIdle());
     this.#onIdle = () => {
@@ -507,7 +489,7 @@ export class Flow implements WaitingFlow {
 
   /** Closes the flow immediately. Unwritten messages are redelivered later. */
   close(): void {
-    this.#isPaused = true;
+    this.#pause.close();
     this.#batches.close();
     this.skips.close();
     this.silence?.close();
@@ -553,7 +535,7 @@ export class Flow implements WaitingFlow {
     if (this.#isLoadingBirths || this.#windows?.isLoading === true) return;
     this.silence?.noteSuspension();
     const sink = this.#update.state === "running" ? "running" : "failing";
-    while (!this.#isPaused && !this.held.isFull && this.#batches.hasCapacity(sink)) {
+    while (!this.#pause.isPaused && !this.held.isFull && this.#batches.hasCapacity(sink)) {
       const time = this.#windowTimer?.take() ?? null;
       if (time !== null) {
         this.#batches.addCall();
@@ -595,20 +577,7 @@ export class Flow implements WaitingFlow {
     summary: string,
     messageAt: (index: number) => QueuedMessage | undefined,
   ): void {
-    this.#consecutiveDead += dead.length;
     const stored = this.#rejected.store(dead, summary, messageAt);
-    if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters.rejected)) return;
-    this.pause("too many dead letters; retry or delete them, and resume the flow");
-    const { name: flow } = this.definition;
-    const { logger } = this.#dependencies;
-    logger.error("flow paused: its dead letters have reached the limits of its queue", { flow, reason: summary });
-  }
-
-  #pauseOnError(reason: string, last: DeadMessage | undefined): void {
-    this.#pausedBy = last;
-    this.pause(reason);
-    const { name: flow } = this.definition;
-    const { logger } = this.#dependencies;
-    logger.error("flow paused: too many consecutive dead letters", { flow, reason });
+    this.#pause.onRejected(dead.length, summary, stored === 0 ? null : this.#deadLetters.rejected);
   }
 }
