@@ -111,7 +111,10 @@ export function unwrap(
   return { publication, retry: { ...retry, windows } };
 }
 
-/** `ID/MODULES`, then optionally `@TIME`, ` first`, ` ~POSITION:FIRST:ID`, ` #LINEAGE` and ` PATH=ID/SIZES` per part. */
+/**
+ * `ID/MODULES`, optionally followed by `@TIME`, ` first`, ` ~POSITION:FIRST:ID`, ` #LINEAGE`, and ` PATH=ID/SIZES` for
+ * each part.
+ */
 function formatRetryPoint({ id, modules, time, isFirstAttempt, result, lineage, parts = [] }: RetryPoint): string {
   const head = time === undefined ? `${id}/${modules}` : `${id}/${modules}@${time}`;
   return [

@@ -90,10 +90,13 @@ scenario(
       const time = { from: "payload.time", unit: "s" };
       return { "hours.yaml": { from: ["plant/+"], steps: [{ time }, ...steps, { window }], to, ...changes } };
     };
-    await using site = await SingleSite.start({ ...files, ...flowWith([{ where: "true" }]) });
+    const sync = { from: ["sync"], to: { topic: "'out'" }, paused: true };
+    await using site = await SingleSite.start({ ...files, "sync.yaml": sync, ...flowWith([{ where: "true" }]) });
     const sendAndEdit = async (device: string, time: number, next: FlowFiles): Promise<void> => {
       await site.publish([[`plant/${device}`, { device, time }]]);
-      await site.lists("hours running");
+      await site.lists("hours running", "sync paused");
+      // Storing a further message also stores the acknowledgement of the reading.
+      await site.publish([["sync", 0]]);
       site.write(next);
       await site.kill();
     };
@@ -103,12 +106,12 @@ scenario(
     await sendAndEdit("b", 3, flowWith([], { ...withTotal, batch: { messages: 10 } }));
     await sendAndEdit("a", 4, flowWith([{ select: { time: "payload.time", device: "'site-' + payload.device" } }]));
     await site.publish([["plant/a", { device: "a", time: 5 }]]);
-    await site.lists("hours running");
-    assert.equal((await site.flows())[0]?.deadLetters, 1);
+    await site.lists("hours running", "sync paused");
+    assert.equal((await site.flows()).find(({ name }) => name === "hours")?.deadLetters, 1);
     site.write(flowWith([]));
     await site.kill();
     await site.request("/flows/hours/dead-letters/retry", {});
-    await site.lists("hours running");
+    await site.lists("hours running", "sync paused");
     // A key's next hour closes its first hour.
     await site.publish(["a", "b"].map((device) => [`plant/${device}`, { device, time: 3701 }]));
     await eventually(async () => {

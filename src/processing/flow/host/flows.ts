@@ -255,7 +255,7 @@ export class Flows {
     if (log !== undefined) appendRecord(log, deletionRecord(tenant), clock.now(), "windows");
   }
 
-  /** Removes the Sparkplug births and the samples of a deleted tenant. Version 0.8.0 needs the marker for windows too. */
+  /** Removes the Sparkplug births and the samples of a deleted tenant. In 0.8.0, the marker removes windows too. */
   forgetTenant(tenant: string): void {
     const { sessions, clock } = this.#dependencies;
     for (const [clientId, queue] of sessions) {

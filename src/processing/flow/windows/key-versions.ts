@@ -2,8 +2,8 @@
 // that the old key has begun would replace that row. Each window therefore has the version of its key:
 //
 //   only `key` has changed       The old expression gives the old key, and the period stays with that key.
-//   its inputs may have changed  The old key is unknown. No new key may begin a period of an old key, until all old keys
-//                                of that period have had a reading again, which shows that they have not changed.
+//   its inputs may have changed  The old key is unknown. No new key may begin a period of an old key, until all old
+//                                keys of that period have had a reading again, which shows that they have not changed.
 import { withSummary } from "../../../foundation/base/mod.ts";
 import { tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { Expression } from "../../rules/mod.ts";
