@@ -19,3 +19,18 @@ test("the replacement character is valid in UTF-8, and UTF-16 is refused", () =>
   assert.equal(codeEncodingProblemOf(Buffer.from('"\uFFFD"')), null);
   assert.match(codeEncodingProblemOf(Buffer.from("\uFEFFa()", "utf16le")) ?? "", /save the file as UTF-8/);
 });
+
+test("a regular expression with a quote does not hide a comment, in any kind of module", () => {
+  for (const start of ["", "#!/usr/bin/node\nreturn;", "export const a = await b;", "let a: B<C>;", "enum A {}"]) {
+    for (const code of ["a(/'/); // Jörg's", "a(/`/);\n// ü\na(`b`);", 'a(/"/) /* ü */ + "b"', "`${a /* ü */}`"])
+      assert.equal(lineOf(`${start}\n${code}`), undefined, start + code);
+  }
+});
+
+test("an invalid byte is found in each kind of literal, in any kind of module", () => {
+  const literals = ["/[/*]/.test('ü') /**/", "/[ü]/", "/[[ü]]/v", "a`ü`", String.raw`"\ü"`, "`${`// ü`}`", '({"ü":1})'];
+  for (const start of ["", "export {};", "let a: B<C>;", "enum A {}"]) {
+    for (const code of literals) assert.equal(lineOf(`${start} // ä ö\n${code}; // ü\n"ü"`), "line 2", start + code);
+  }
+  assert.equal(lineOf('{\n"a": 1,\n"b": "ü"}'), "line 3");
+});
