@@ -33,7 +33,8 @@ export const accessProblems: ProblemRows<Name> = {
     alert: { forMinutes: 5 },
     find: lossesOf(
       "subscriptionDenied",
-      ({ reason }, { clientId, topic }) => `client ${clientId} subscribes to ${topic}; ${reason}`,
+      ({ reason }, { clientId, topic }) =>
+        `${clientId === "" ? `the group ${topic} has lost jobs` : `client ${clientId} subscribes to ${topic}`}; ${reason}`,
     ),
   },
   workerDenied: {

@@ -1,7 +1,7 @@
 import { type FilterTarget, filterText } from "../../foundation/protocol/mod.ts";
 import { lostFilterOf } from "../../storage/store/mod.ts";
 import type { RoutedOptions, Subscription } from "../router/mod.ts";
-import { counterpartOf, isReservation } from "./groups/reservation.ts";
+import { counterpartOf, isReservation, withdrawalOf } from "./groups/reservation.ts";
 import type { Session } from "./session.ts";
 
 /** A subscription request. */
@@ -59,6 +59,9 @@ export function unsubscribeSession(session: Session, subscription: Subscription)
   session.context.replays.set(session, subscription, "finished");
   const filter = filterText({ filter: node.filter, shareName: group?.shareName ?? null });
   session.durable?.log.unsubscribed(session.durable.session, filter);
+  if (group === null || !isReservation(group.filter)) return;
+  const withdrawal = session.subscriptions.get(withdrawalOf(counterpartOf(group)));
+  if (withdrawal !== null) unsubscribeSession(session, withdrawal);
 }
 
 /** Returns true once after a repair may have lost subscriptions. CONNACK must then deny that the session is present. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type Reply, startHttpServer } from "../../kit/http-server.ts";
 import type { ConfigOverrides } from "../../kit/mod.ts";
+import { pollInterval } from "../../kit/poll-interval.ts";
 import type { MqttJs } from "../kit/mqttjs-client.ts";
 import { scenario } from "../kit/scenario.ts";
 import { ClosedSite, persistent } from "./closed-site.ts";
@@ -168,3 +169,47 @@ scenario("the queued messages of a removed subscription count as lost", async ()
     [["subscriptionDenied", 3]],
   );
 });
+
+const group = "$share/g/jobs/#";
+const denyingAnn = "deny subscribe jobs/secret user=ann\nallow all #\n";
+
+/** Leaves four jobs to a group whose only member then resumes its session without the right to the subscription. */
+async function withdrawLastMember(site: ClosedSite, shards: number, jobsAre: string): Promise<MqttJs> {
+  const open = (rules: string): Promise<void> =>
+    site.open({ shards, acl: { file: site.write("acl", rules) } }, ["ann", "bob"]);
+  await open("allow all #\n");
+  await subscribeAndLeave(site, [group, "marker"]);
+  const stalled = jobsAre === "waiting" ? null : await site.logIn("ann", { ...session, customHandleAcks: () => {} });
+  await publish(site, "jobs/secret", "jobs/open", "jobs/secret", "jobs/open");
+  await stalled?.client.endAsync(true);
+  await site.broker.stop();
+  await open(denyingAnn);
+  // With two shards, this connection makes the member's session move.
+  await site.logIn("bob");
+  const resumed = await site.logIn("ann", session);
+  await publish(site, "marker");
+  assert.equal(await topicsOf(resumed, 1), "marker");
+  return resumed;
+}
+
+for (const shards of [1, 2]) {
+  for (const jobsAre of ["waiting", "in flight"]) {
+    scenario(`jobs that are ${jobsAre} outlast the last member's right (shards: ${shards})`, async () => {
+      await using site = new ClosedSite();
+      await withdrawLastMember(site, shards, jobsAre);
+      const next = await site.logIn("bob", { ...persistent, clientId: "next" });
+      await next.client.subscribeAsync(group, { qos: 1 });
+      assert.equal(await topicsOf(next, 4), "jobs/secret jobs/open jobs/secret jobs/open");
+    });
+  }
+
+  scenario(`jobs that end with the session of a denied member count as lost (shards: ${shards})`, async () => {
+    await using site = new ClosedSite();
+    await withdrawLastMember(site, shards, "waiting");
+    await site.broker.stop();
+    await openWithRules(site, denyingAnn, { shards });
+    await site.logIn("ann", { clientId: "c" });
+    while (!(await site.broker.call("losses", {})).items.some(({ count }) => count === 4)) await pollInterval();
+    assert.match(await site.problems(), /no permitted member/);
+  });
+}

@@ -104,7 +104,7 @@ function refuseForNow(reason: string): never {
 /** Removes the subscriptions whose right is withdrawn. */
 export function dropWithdrawn(connection: Connection, session: Session, withdrawn: readonly DeniedFilter[]): void {
   for (const { filter, reason, withdrawal } of withdrawn) {
-    unsubscribe(connection, session, filter);
+    unsubscribe(connection, session, filter, "withdraw");
     if (withdrawal !== undefined)
       connection.context.statistics.refusedSubscriptions.dropped(session, filter, withdrawal);
     reportDenied(connection, "subscribe", filter, ReasonCode.notAuthorized, reason);

@@ -401,6 +401,7 @@ function openSession(
   const accepted = { ...connack, sessionPresent: isIntact || connack.sessionPresent };
   // A session whose start is not in the replicated log may still lose to a session on another node.
   const isReturning = present && (journal.isReplicated !== true || journal.isSafe(session.durable?.begunAt ?? 0));
+  if (present && connection.inherited !== null) sessions.groups.returns.resumeWithdrawals(session);
   const mayBeMadeAgain = connection.context.dependencies.hooks.afterConnect !== null;
   if (present && foreign === null && !mayBeMadeAgain) dropWithdrawn(connection, session, denied);
   const provisional =

@@ -42,7 +42,12 @@ export function* handleUnsubscribe(connection: Connection, session: Session, rec
 }
 
 /** Removes one subscription and returns its reason code. */
-export function unsubscribe(connection: Connection, session: Session, filter: string): ReasonCode {
+export function unsubscribe(
+  connection: Connection,
+  session: Session,
+  filter: string,
+  how: "unsubscribe" | "withdraw" = "unsubscribe",
+): ReasonCode {
   const target = parseFilter(filter);
   if (target === null) {
     // [MQTT-4.7.3-1] [MQTT-4.8.0-1 of 3.1.1] Before 5.0, UNSUBACK cannot report an error.
@@ -55,7 +60,7 @@ export function unsubscribe(connection: Connection, session: Session, filter: st
   const subscription = session.subscriptions.get(routed);
   if (subscription === null) return ReasonCode.noSubscriptionExisted;
   connection.consumers?.unsubscribe(subscription);
-  connection.context.dependencies.sessions.groups.returns.unsubscribe(session, subscription);
+  connection.context.dependencies.sessions.groups.returns[how](session, subscription);
   cancelPendingRetained(connection, subscription);
   connection.context.events?.unsubscribed(connection, filter);
   return ReasonCode.success;

@@ -1,6 +1,8 @@
 // The lifecycle of a shard's backlogs: when they begin, are drained and end.
 import { assert } from "../../../foundation/base/mod.ts";
+import { filterText, localName, tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { GroupName } from "../../router/mod.ts";
+import type { LossCause } from "../delivery/losses.ts";
 import type { RemoteShards } from "../delivery/remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
 import type { Mailbox } from "../queue/mailbox.ts";
@@ -8,10 +10,18 @@ import { BacklogExchange, type BacklogPeers, type BacklogStatus } from "./backlo
 import type { BacklogQueue } from "./backlog-queue.ts";
 import { GroupBacklog } from "./group-backlog.ts";
 import { drainBacklogs, requestJobs } from "./drain-backlog.ts";
-import { counterpartOf, isKept, isReservation } from "./reservation.ts";
+import { counterpartOf, isKept, isReservation, isWithdrawn } from "./reservation.ts";
 
 /** The interval at which empty queues are deleted, and at which backlogs are drained without an event. */
 const tickMilliseconds = 100;
+
+const unclaimedJobs: LossCause = {
+  problem: "subscriptionDenied",
+  cause: "access",
+  source: "",
+  reason: "the last member lost its right, and no permitted member took the jobs before its session ended",
+  version: "",
+};
 
 /** The backlogs of all shared groups on one shard. A group whose members keep up has none. */
 export class Backlogs {
@@ -178,9 +188,16 @@ export class Backlogs {
 
   /** MQTT 5.0 section 4.8.2: undelivered messages are deleted when the group has no session any more. */
   #endIfDeserted(backlog: GroupBacklog): void {
-    const { router, allShardsReady } = this.#context;
-    if (!backlog.hasMembers && !this.#context.sessions.isStopping && allShardsReady() && !isKept(router, backlog.name))
-      backlog.end();
+    const { router, allShardsReady, sessions, statistics } = this.#context;
+    const { name, hasMembers, size } = backlog;
+    // The placeholder may end before the reservation does.
+    backlog.isWithdrawn = !hasMembers && (backlog.isWithdrawn || isWithdrawn(router, name));
+    if (hasMembers || sessions.isStopping || !allShardsReady() || isKept(router, name)) return;
+    if (backlog.isWithdrawn && size > 0) {
+      const filter = filterText({ filter: localName(name.filter), shareName: name.shareName });
+      statistics.losses.open(tenantOf(name.filter), unclaimedJobs).add("", filter, size);
+    }
+    backlog.end();
   }
 
   readonly #tick = (): void => {
@@ -203,7 +220,9 @@ export class Backlogs {
 
   #rest(backlog: GroupBacklog): void {
     const isUnused = backlog.size + backlog.returning + (backlog.crossShard?.backlogs.length ?? 0) === 0;
-    if (isUnused && backlog.hasMembers) this.#context.sessions.groups.returns.release(counterpartOf(backlog.name));
+    // After a withdrawal, an offline member may be the denied session itself, on the shard that it has just left.
+    const isServed = isWithdrawn(this.#context.router, backlog.name) ? backlog.hasOnline : backlog.hasMembers;
+    if (isUnused && isServed) this.#context.sessions.groups.returns.release(counterpartOf(backlog.name));
     if (isUnused) this.#all.delete(backlog.name.key);
     if (isUnused || !backlog.hasOnline) this.#active.delete(backlog.name.key);
   }

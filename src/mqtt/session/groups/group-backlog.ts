@@ -34,6 +34,8 @@ export class GroupBacklog {
   queues: readonly BacklogQueue[] = [];
   /** See {@link isMixed}. */
   isMixed = false;
+  /** True if the group has no member since a member has lost its right. The end of the jobs is then a loss. */
+  isWithdrawn = false;
   /** The number of members whose stored messages are being returned. Newer messages wait for them. */
   returning = 0;
   /** The number of messages that each other shard has requested. */

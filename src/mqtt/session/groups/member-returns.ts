@@ -9,12 +9,14 @@ import type { SessionContext } from "../session-context.ts";
 import type { Session } from "../session.ts";
 import { subscribeSession, unsubscribeSession } from "../subscribe-session.ts";
 import type { Backlogs } from "./backlogs.ts";
-import { counterpartOf, isKept, isReservation } from "./reservation.ts";
+import { counterpartOf, isKept, isReservation, withdrawalOf } from "./reservation.ts";
 import type { Mailbox } from "../queue/mailbox.ts";
 
 /** The messages to return. A QoS 2 message that may have been sent always stays [MQTT-4.8.2-4] [MQTT-4.8.2-5]. */
 interface Selection {
   readonly which: "all" | "unsent";
+  /** True if the connected client must not be sent any of these messages meanwhile. */
+  readonly isWithdrawal?: true;
   readonly isWanted: (group: GroupName) => boolean;
   /** Returns false to stop reading the stored messages. */
   readonly shouldContinue: () => boolean;
@@ -50,11 +52,36 @@ export class MemberReturns {
   /** Removes any subscription. [MQTT-3.10.4-3] A connected client completes the messages that it has been sent. */
   unsubscribe(session: Session, subscription: Subscription): void {
     const { group } = subscription;
-    if (group !== null && !isReservation(group.filter)) this.#reserve(session, group, subscription);
+    if (group !== null && !isReservation(group.filter) && this.#leavesJobs(session, group, subscription))
+      reserve(session, counterpartOf(group), subscription);
     unsubscribeSession(session, subscription);
-    if (group === null || !this.#exists(group)) return;
+    if (group !== null) this.#left(session, group, { which: session.online ? "unsent" : "all" });
+  }
+
+  /**
+   * Removes any subscription whose right is withdrawn, before the new connection is sent a message. The session always
+   * reserves the group's jobs: it may have just arrived on this shard, which then knows of no backlog yet.
+   */
+  withdraw(session: Session, subscription: Subscription): void {
+    const { group } = subscription;
+    if (group === null) return unsubscribeSession(session, subscription);
+    reserve(session, withdrawalOf(group), subscription);
+    reserve(session, counterpartOf(group), subscription);
+    unsubscribeSession(session, subscription);
+    this.#left(session, group, withdrawn);
+  }
+
+  /** Continues the returns of {@link withdraw} that a crash or a handoff may have interrupted. */
+  resumeWithdrawals(session: Session): void {
+    const reserved = groupsOf(session).filter(({ filter }) => isReservation(filter));
+    for (const group of reserved.map(counterpartOf))
+      if (session.subscriptions.get(withdrawalOf(group)) !== null) this.#left(session, group, withdrawn);
+  }
+
+  #left(session: Session, group: GroupName, how: Pick<Selection, "which" | "isWithdrawal">): void {
+    if (!this.#exists(group)) return;
     this.#return(session, [group], {
-      which: session.online ? "unsent" : "all",
+      ...how,
       isWanted: ({ key }) => key === group.key,
       shouldContinue: () => this.#isCurrent(session) && session.subscriptions.get(group) === null,
     });
@@ -100,16 +127,13 @@ export class MemberReturns {
     void this.#returnStored(session, durable, groups.filter(isWanted), { ...everything, isWanted }).then(finish);
   }
 
-  /** Keeps the group's waiting jobs, including those that are bound to the member, for as long as the session lives. */
-  #reserve(session: Session, group: SharedGroup, { qos }: Subscription): void {
-    const target = counterpartOf(group);
+  /** Returns true if the group has no other member for the jobs that wait, or that are bound to this member. */
+  #leavesJobs(session: Session, group: SharedGroup, { qos }: Subscription): boolean {
     const bound = hasAffinity(this.#context.settings.sharedStrategy) ? session.queued : 0;
     const hasJobs = bound + (this.#backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
     // The members on other shards may be leaving too.
     const isLast = (qos === 0 ? group.size : group.size - group.qos0Count) === 1;
-    if (!hasJobs || !isLast || Buffer.byteLength(filterText(target)) > 0xffff) return;
-    const options = { qos, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
-    subscribeSession(session, { target, options, identifier: 0 });
+    return hasJobs && isLast;
   }
 
   /** Ends the reservations on this shard for a group whose jobs are gone. */
@@ -151,13 +175,16 @@ export class MemberReturns {
     // A reservation has no backlog of its own. The end of such a backlog would unsubscribe the group's members.
     const waiting = groups.map((group) => (isReservation(group.filter) ? counterpartOf(group) : group));
     for (const group of waiting) this.#backlogs.obtain(group).returning++;
+    const withdrawals = selection.isWithdrawal === true ? 1 : 0;
     durable.redeliveries++;
+    durable.withdrawals += withdrawals;
     try {
       await this.#scan(session.clientId, durable, selection);
     } catch (error) {
       if (!this.#context.sessions.isStopping) this.#context.onUnreadable(session, error);
     }
     durable.redeliveries--;
+    durable.withdrawals -= withdrawals;
     session.accountQueuedBytes();
     session.writer?.pumpLater();
     for (const group of waiting) this.#backlogs.obtain(group).returning--;
@@ -189,7 +216,15 @@ export class MemberReturns {
   }
 }
 
+const withdrawn = { which: "all", isWithdrawal: true } as const;
 const everything: Selection = { which: "all", isWanted: () => true, shouldContinue: () => true };
+
+/** Adds a placeholder for a member's subscription, which lasts as long as the session. */
+function reserve(session: Session, target: GroupName, { qos }: Subscription): void {
+  if (Buffer.byteLength(filterText(target)) > 0xffff) return;
+  const options = { qos, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
+  subscribeSession(session, { target, options, identifier: 0 });
+}
 
 /** Returns a value that changes with the store-only part of a queue, except when a message is appended. */
 function versionOf({ revision, loadedTo, lastSequence, messages }: DurableQueue): string {

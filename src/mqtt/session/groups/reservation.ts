@@ -17,11 +17,23 @@ export function counterpartOf({ shareName, filter }: Pick<GroupName, "shareName"
   return new GroupName(shareName, qualified(tenantOf(filter), local) as TopicFilter);
 }
 
+/** Returns the placeholder that accompanies the reservation of a member that has lost its right to the group. */
+export function withdrawalOf({ shareName, filter }: Pick<GroupName, "shareName" | "filter">): GroupName {
+  return new GroupName(shareName, qualified(tenantOf(filter), `${prefix}$denied/${localName(filter)}`) as TopicFilter);
+}
+
 /** Returns true if a session on any shard is a member of the group, or has reserved its jobs. */
 export function isKept(router: Router, group: GroupName): boolean {
-  const exists = ({ filter, shareName }: GroupName): boolean =>
-    (router.sharedGroup(filter, shareName) ?? router.remote?.named(filter, shareName) ?? null) !== null;
-  return exists(group) || exists(counterpartOf(group));
+  return exists(router, group) || exists(router, counterpartOf(group));
+}
+
+/** Returns true if a session on any shard has reserved the group's jobs because it has lost its right. */
+export function isWithdrawn(router: Router, group: GroupName): boolean {
+  return exists(router, withdrawalOf(group));
+}
+
+function exists(router: Router, { filter, shareName }: GroupName): boolean {
+  return (router.sharedGroup(filter, shareName) ?? router.remote?.named(filter, shareName) ?? null) !== null;
 }
 
 /**

@@ -293,7 +293,7 @@ export class SendQueue {
     // New QoS 0 messages join the waiting messages, so a fixed budget would never catch up with a fast publisher.
     let left = pumpedMax + 2 * (this.waiting?.takeAdded() ?? 0);
     while (left > 0 && this.#sendNext(writer)) left--;
-    if (durable !== null && durable.messages > 0 && this.mailbox.writer === writer) {
+    if (durable !== null && durable.messages > 0 && durable.withdrawals === 0 && this.mailbox.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
       const isIdle = outbox.next < 0 && outbox.room(writer) > 0 && !writer.congested && !this.mailbox.isWindowFull();
       if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this);
