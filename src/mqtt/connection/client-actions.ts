@@ -57,12 +57,9 @@ export function subscribeClient(
   context.dependencies.journal.begin();
   const filter = connection.namespace?.mount(entry.filter) ?? entry.filter;
   const ofLogin = context.loginSubscriptions.get(connection);
-  const code = subscribe(connection, connection.session, { ...entry, filter, isAssigned: ofLogin === undefined }, 0);
-  if (code !== "unstored" && !isFailure(code) && ofLogin !== undefined) {
-    ofLogin.push({ ...entry, filter });
-    if (connection.permissions !== null || context.dependencies.hooks.authorizeSubscribe !== null)
-      context.statistics.refusedSubscriptions.exempt(connection.session, filter);
-  }
+  const wanted = { ...entry, filter, isAssigned: ofLogin === undefined, isOfLogin: ofLogin !== undefined };
+  const code = subscribe(connection, connection.session, wanted, 0);
+  if (code !== "unstored" && !isFailure(code)) ofLogin?.push(wanted);
   connection.consumers?.start();
   if (connection.pendingRetained !== null) connection.pump();
   return code === "unstored" ? context.dependencies.journal.refusal : code;

@@ -51,6 +51,7 @@ export function describeConnection(connection: Connection): LastConnection {
     ...(connection.inherited?.isOfOtherUser === true ? { hasInherited: true } : null),
     ...(connection.inherited?.isOfOtherUser === false ? { hasWithdrawn: true } : null),
     ...(isListed(connection) ? { isListed: true } : null),
+    origins: [...(connection.origins ?? [])],
   };
 }
 

@@ -36,6 +36,7 @@ import type { SentAliases } from "./output/sent-aliases.ts";
 import type { Consumers } from "./subscribe/stream-subscriptions.ts";
 import type { Namespace } from "./tenants/namespace.ts";
 import { ConnectionInput } from "./input/connection-input.ts";
+import type { SubscriptionOrigin } from "../../storage/store/mod.ts";
 import type { InheritedMessages } from "./access/inherited-messages.ts";
 import { completeIdentity, permissionsOf } from "./access/principal.ts";
 
@@ -84,6 +85,8 @@ export class Connection implements ChannelOwner, ClientWriter {
   consumers: Consumers | null = null;
   /** Null unless the session may have messages that were queued for another user. */
   inherited: InheritedMessages | null = null;
+  /** See `SubscriptionOrigins`. Null if all subscriptions are the client's own. */
+  origins: Map<string, SubscriptionOrigin> | null = null;
   readonly listener: ListenerContext;
   /** Null without rate limits. */
   meter: ClientMeter | null = null;

@@ -153,6 +153,8 @@ export class ConnectionContext {
   readonly arrivals: WeakMap<ClientWriter, Arrival> = new WeakMap();
   /** While the `afterConnect` hooks of a connection run, the subscriptions that the broker has made for it. */
   readonly loginSubscriptions: WeakMap<Connection, SubscribeEntry[]> = new WeakMap();
+  /** The connections whose changed `origins` are about to be recorded. */
+  readonly unrecordedOrigins: Set<Connection> = new Set();
   /** The connections with a SUBSCRIBE that waits for the store. */
   readonly waitingSubscribes: WeakMap<Connection, WaitingSubscribes> = new WeakMap();
   /** Continues each of these connections once the store admits data. */

@@ -76,7 +76,13 @@ export {
 } from "./limits/tenants.ts";
 export { type ArmedWill, bytesOf as willBytesOf } from "./wills/will.ts";
 export type { RemovedUserCheck, WillCheck } from "./wills/will-publisher.ts";
-export { recordHandoff, recordLeave, recordOpen, willGraceMilliseconds } from "./lifecycle/session-records.ts";
+export {
+  recordHandoff,
+  recordConnected,
+  recordLeave,
+  recordOpen,
+  willGraceMilliseconds,
+} from "./lifecycle/session-records.ts";
 export { isKept, isReservation } from "./groups/reservation.ts";
 export { releaseSession, sessionUser } from "./lifecycle/session-user.ts";
 export { AckTracker } from "./queue/ack-tracker.ts";
@@ -92,3 +98,4 @@ export { joinLosses, type Loss, type LossCause, type LossListener, lossProblems 
 export { accessLossOf } from "./delivery/refused-subscriptions.ts";
 export type { ReplayPosition } from "./lifecycle/replay-position.ts";
 export { RestoreRoom } from "./lifecycle/restore-room.ts";
+export { originKeyOf, originsOf } from "./subscription-origins.ts";

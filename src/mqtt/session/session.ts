@@ -53,8 +53,6 @@ export class Session extends Mailbox implements Receiver {
   #timer: SessionTimer | null = null;
   routeMark = 0;
   routeIndex = 0;
-  /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
-  lastConnection = "";
 
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);

@@ -26,7 +26,7 @@ export interface DenyingRule {
   readonly text: string;
 }
 
-/** What the store knows of the client of a will. */
+/** What the store knows of the client of a will or of a session. */
 export interface FormerClient {
   readonly clientId: string;
   readonly userName: string | null;
@@ -149,6 +149,10 @@ export interface Authorizer {
   permissionsOf(principal: Principal): Permissions | null;
   /** True if a rule denies a client that has left this topic, whatever its unknown groups, address and own rules. */
   deniesFormer?(client: FormerClient, topic: TopicName, rules: "forbid" | "forbidAndDeny"): boolean;
+  /** False if {@link formerMaySubscribe} allows everything. */
+  hasRules?(): boolean;
+  /** Denies a client that has left only what it would be denied at any address. `forbid`: it may have its own rules. */
+  formerMaySubscribe?(client: FormerClient, target: FilterTarget, rules: "forbid" | "all"): Decision;
   /** Explains which rule decides a request of this client. */
   explain(principal: Principal, question: AccessQuestion): AccessAnswer;
   /** Returns the file and line of the rule with this text, or null if no file in use has it. */

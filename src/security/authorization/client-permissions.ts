@@ -1,6 +1,6 @@
 import { allowed, type Decision, type Permissions } from "../authentication/mod.ts";
 import type { FilterTarget, TopicName } from "../../foundation/protocol/mod.ts";
-import { ClientRules, type Fallback } from "./client-rules.ts";
+import { ClientRules, type Fallback, type Judgement } from "./client-rules.ts";
 import { asksForDiscard, denyingRuleOf } from "./denial.ts";
 import { Action, type BoundRule, forbidRank, withOwnRules } from "./rule.ts";
 import type { RuleSet } from "./rule-set.ts";
@@ -69,11 +69,7 @@ export class ClientPermissions implements Permissions {
   }
 
   maySubscribe(target: FilterTarget): Decision {
-    const { allowed: isAllowed, rule: bound } = this.#current().subscribe(target);
-    if (isAllowed) return allowed;
-    return bound === null
-      ? deniedSubscribe
-      : { ...deniedSubscribe, rule: denyingRuleOf(bound.rule, this.#source.path) };
+    return subscribeDecisionOf(this.#current().subscribe(target), this.#source.path);
   }
 
   mayKeep(target: FilterTarget): Decision {
@@ -113,6 +109,12 @@ export class ClientPermissions implements Permissions {
     this.#cache = null;
     return this.#rules;
   }
+}
+
+/** Converts the judgement of a subscription. @param path the file of the rules */
+export function subscribeDecisionOf({ allowed: isAllowed, rule: bound }: Judgement, path: string | null): Decision {
+  if (isAllowed) return allowed;
+  return bound === null ? deniedSubscribe : { ...deniedSubscribe, rule: denyingRuleOf(bound.rule, path) };
 }
 
 function evaluate(rules: ClientRules, topic: TopicName, question: number): boolean {

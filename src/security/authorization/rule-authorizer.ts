@@ -4,14 +4,15 @@ import type {
   AccessAnswer,
   AccessQuestion,
   Authorizer,
+  Decision,
   FormerClient,
   Permissions,
   Principal,
 } from "../authentication/mod.ts";
 import { type Clock, finishInSlices, type Logger, TruncationGuard, WatchedFile } from "../../foundation/base/mod.ts";
 import type { RulesConfig } from "../../foundation/config/mod.ts";
-import type { TopicName } from "../../foundation/protocol/mod.ts";
-import { ClientPermissions, type RuleSource } from "./client-permissions.ts";
+import type { FilterTarget, TopicName } from "../../foundation/protocol/mod.ts";
+import { ClientPermissions, type RuleSource, subscribeDecisionOf } from "./client-permissions.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
 import { defaultDecision, type DefaultSetting } from "./default-decision.ts";
 import { denyingRuleOf } from "./denial.ts";
@@ -221,6 +222,23 @@ export class RuleAuthorizer implements Authorizer {
       rule: { who },
     } = rule;
     return pattern?.levels.some((level) => level !== null) === true || (who.users ?? who.clients) !== null;
+  }
+
+  hasRules(): boolean {
+    return this.#source.rules.size > 0 || this.#source.fallback === "deny" || this.#byListener.size > 0;
+  }
+
+  formerMaySubscribe(client: FormerClient, target: FilterTarget, which: "forbid" | "all"): Decision {
+    const ofListener = this.#byListener.get(client.listener);
+    const source = which === "all" && ofListener === undefined ? this.#source : this.#forbiddingSource;
+    const subject = { ...client, address: "", allowsSlash: this.#allowsSlash };
+    const applies = ({ effect, who }: Rule): boolean =>
+      (effect === "allow" || who.addresses === null) && concerns({ ...who, addresses: null }, subject);
+    const rules = new ClientRules(source.rules.bind(subject, applies), source.rules.shared, source.fallback);
+    const decision = subscribeDecisionOf(rules.subscribe(target), this.#path);
+    return decision.allowed && ofListener !== undefined
+      ? ofListener.formerMaySubscribe(client, target, which)
+      : decision;
   }
 
   explain(principal: Principal, question: AccessQuestion): AccessAnswer {

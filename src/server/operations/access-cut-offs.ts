@@ -2,7 +2,7 @@
 import { destinationFilters } from "../../foundation/config/mod.ts";
 import { filterText, localName, tenantOf, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
 import { clientStatusOf } from "../../mqtt/connection/mod.ts";
-import { isReservation, type Session } from "../../mqtt/session/mod.ts";
+import { isReservation, originsOf, type Session } from "../../mqtt/session/mod.ts";
 import type { AccessQuestion, Principal } from "../../security/authentication/mod.ts";
 import { visitInSteps } from "./client-scans.ts";
 import { lastConnectionOf } from "./clients.ts";
@@ -33,7 +33,6 @@ const anyLevel = "\u{f8ff}";
 /** Compares the current rules with `text` for each subscription of this shard. */
 export async function findCutOffs(shard: OperationShard, { text }: { readonly text: string }): Promise<CutOffs> {
   const { authorizer, sessions } = shard.context.dependencies;
-  const { refusedSubscriptions } = shard.context.statistics;
   const trial = await authorizer.withRules?.(text);
   const items: CutOff[] = [];
   let total = 0;
@@ -44,6 +43,7 @@ export async function findCutOffs(shard: OperationShard, { text }: { readonly te
     const principal = session.subscriptions.size === 0 ? null : principalOf(shard, session);
     if (principal === null) return;
     const { clientId, tenant, identity } = principal;
+    const origins = originsOf(session);
     const isLost = (question: AccessQuestion): boolean =>
       !trial.explain(principal, question).allowed && authorizer.explain(principal, question).allowed;
     for (const { node, group, isAssigned } of session.subscriptions) {
@@ -51,7 +51,7 @@ export async function findCutOffs(shard: OperationShard, { text }: { readonly te
       const addressed = streams && (consumers?.resolveAddress(streams, tenant, filter) ?? null);
       // The client needs no right to a subscription that the broker has made, unless it names a stream or queue.
       const name = filterText({ filter, shareName: group?.shareName ?? null });
-      const isExempt = addressed === null && (isAssigned || refusedSubscriptions.isExempt(session, name));
+      const isExempt = addressed === null && (isAssigned || origins.has(name));
       const questions = questionsOf(filter, addressed).filter(({ action }) => !isExempt || action !== "subscribe");
       if (isReservation(filter) || !questions.some(isLost) || ++total > itemsMax) continue;
       items.push({ clientId, ...(tenant === undefined ? {} : { tenant }), userName: identity.userName, filter });

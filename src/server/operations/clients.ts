@@ -172,7 +172,7 @@ function certificateOf(connection: Connection | null): Pick<ClientReport, "certi
 export function reportOf({ context }: Shard, session: Session): ClientReport {
   const { clientId, expirySeconds, endsAt } = session;
   const standing = session.online ? clientStatusOf(context, clientId) : null;
-  const last = lastConnectionOf(session);
+  const { origins: _, ...last } = lastConnectionOf(session);
   return {
     ...clientFields(clientId),
     connection: standing === null ? null : plainClient(standing.client),

@@ -45,7 +45,12 @@ export interface LastConnection {
   readonly hasWithdrawn?: true;
   /** Present if a file or database has listed the user, on a listener that has other kinds of login too. */
   readonly isListed?: true;
+  /** The filters of the subscriptions that are not the client's own. Absent in the records of 0.8.0 and earlier. */
+  readonly origins?: readonly (readonly [filter: string, origin: SubscriptionOrigin])[];
 }
+
+/** `login`: an `afterConnect` hook has made the subscription. `unknown`: a release without origins has stored it. */
+export type SubscriptionOrigin = "login" | "unknown";
 
 /** The last connection of a session that an older version stored, or that was imported. */
 export const unknownConnection: LastConnection = Object.freeze({
@@ -91,6 +96,7 @@ export function encodeLastConnection(last: LastConnection): string {
     ...(last.hasInherited === undefined ? [] : [true]),
     ...(last.isListed === undefined ? [] : [1]),
     ...(last.hasWithdrawn === undefined ? [] : [2]),
+    ...(last.origins === undefined ? [] : [last.origins]),
   ]);
 }
 
@@ -106,6 +112,7 @@ export function decodeLastConnection(encoded: string): LastConnection {
   if (!Array.isArray(fields)) return unknownConnection;
   const text = (index: number): string | null => (typeof fields[index] === "string" ? fields[index] : null);
   const number = (index: number): number | null => (typeof fields[index] === "number" ? fields[index] : null);
+  const origins: unknown = fields.length > 15 ? fields.at(-1) : null;
   return {
     userName: text(0),
     groups: Array.isArray(fields[1]) ? fields[1].map(String) : [],
@@ -126,7 +133,12 @@ export function decodeLastConnection(encoded: string): LastConnection {
     ...(fields.includes(true, 15) ? { hasInherited: true } : {}),
     ...(fields.includes(1, 15) ? { isListed: true } : {}),
     ...(fields.includes(2, 15) ? { hasWithdrawn: true } : {}),
+    ...(Array.isArray(origins) && origins.every(isOrigin) ? { origins } : {}),
   };
+}
+
+function isOrigin(entry: unknown): entry is [string, SubscriptionOrigin] {
+  return Array.isArray(entry) && typeof entry[0] === "string" && (entry[1] === "login" || entry[1] === "unknown");
 }
 
 function parsed(encoded: string): unknown {

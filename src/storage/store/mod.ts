@@ -99,6 +99,7 @@ export {
   disconnectCauses,
   encodeLastConnection,
   type LastConnection,
+  type SubscriptionOrigin,
   lostConnection,
   lostUser,
   unknownConnection,

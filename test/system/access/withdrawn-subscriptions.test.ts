@@ -1,8 +1,12 @@
 // The subscriptions that a user keeps when it resumes its own session after a change of its rights.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { encodeLastConnection, unknownConnection } from "../../../src/storage/store/mod.ts";
 import { type Reply, startHttpServer } from "../../kit/http-server.ts";
 import type { ConfigOverrides } from "../../kit/mod.ts";
 import { pollInterval } from "../../kit/poll-interval.ts";
+import { akasaMain } from "../../kit/akasa-main.ts";
 import type { MqttJs } from "../kit/mqttjs-client.ts";
 import { scenario } from "../kit/scenario.ts";
 import { ClosedSite, persistent } from "./closed-site.ts";
@@ -213,3 +217,88 @@ for (const shards of [1, 2]) {
     assert.match(await site.problems(), /no permitted member/);
   });
 }
+
+const newSessionsOnly = `{
+  afterConnect({ client, sessionPresent }, broker) {
+    if (!sessionPresent && client.id === "c") void broker.subscribeClient("c", "automatic", { qos: 1 });
+  },
+}`;
+
+/** Stores the session `c`, with a subscription to `old`. */
+async function importSession(site: ClosedSite, lastConnection: string): Promise<void> {
+  const times = { expirySeconds: 3600, offlineSince: Date.now(), sentTo: 0, receiveMaximum: 0 };
+  const lines = [
+    { kind: "akasa-export", version: 1 },
+    { kind: "session", clientId: "c", ...times, lastConnection },
+    { kind: "subscription", clientId: "c", filter: "old", options: 1, identifier: 0 },
+    { kind: "end" },
+  ];
+  const input = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+  execFileSync(process.execPath, [akasaMain, "import", join(site.folder, "data")], { input, stdio: "pipe" });
+}
+
+async function deniedFilters(site: ClosedSite): Promise<string[]> {
+  const { items } = await site.broker.call("losses", {});
+  return items.flatMap(({ samples }) => samples.map(({ topic }) => topic));
+}
+
+for (const shards of [1, 2]) {
+  scenario(`a restart keeps a hook's subscriptions apart from the client's own (shards: ${shards})`, async () => {
+    await using site = new ClosedSite();
+    const open = (rules: string): Promise<void> =>
+      site.open({ shards, acl: { file: site.write("acl", rules) } }, ["ann"], newSessionsOnly);
+    await open("allow all #\n");
+    await subscribeAndLeave(site, ["own"]);
+    await site.broker.stop();
+    await open("allow all #\n");
+    const { items } = await site.broker.call("accessCutOffs", { text: "deny subscribe #\nallow all #\n" });
+    assert.deepEqual(
+      items.map(({ filter }) => filter),
+      ["own"],
+    );
+    await site.broker.stop();
+    await open("allow receive #\n");
+    while ((await deniedFilters(site)).length === 0) await pollInterval();
+    // With two shards, the session moves.
+    for (let count = 0; count < 3; count++) await (await site.logIn("ann", session)).client.endAsync();
+    assert.deepEqual(await deniedFilters(site), ["own"]);
+  });
+}
+
+scenario("a subscription of unknown origin is neither removed nor reported while a hook may have made it", async () => {
+  await using site = new ClosedSite();
+  const open = (rules: string): Promise<void> =>
+    site.open({ acl: { file: site.write("acl", rules) } }, ["ann"], "{ afterConnect() {} }");
+  // This is the record of 0.8.0.
+  const lastConnection = encodeLastConnection({ ...unknownConnection, userName: "ann", listener: "mqtt" });
+  await importSession(site, lastConnection);
+  await open("deny subscribe #\nallow receive #\n");
+  await (await site.logIn("ann", session)).client.endAsync();
+  await site.broker.stop();
+  await open("deny subscribe #\nallow receive #\n");
+  await publish(site, "old");
+  assert.equal(await topicsOf(await site.logIn("ann", session), 1), "old");
+  assert.deepEqual(await deniedFilters(site), []);
+});
+
+scenario("an offline session is not reported for a rule that its address may decide", async () => {
+  await using site = new ClosedSite();
+  await openWithRules(site, "allow all #\n", {});
+  await subscribeAndLeave(site, ["near", "far", "other"]);
+  await site.broker.stop();
+  await openWithRules(site, "allow all near address=127.0.0.1\ndeny all far address=192.0.2.1\nallow all far\n", {});
+  while ((await deniedFilters(site)).length === 0) await pollInterval();
+  assert.deepEqual(await deniedFilters(site), ["other"]);
+});
+
+scenario("an offline session whose login brings rights is reported only for a forbid rule", async () => {
+  await using site = new ClosedSite();
+  const acl = JSON.stringify([{ effect: "allow", actions: ["subscribe"], topics: ["#"] }]);
+  const hooks = `{ authenticate: () => ({ kind: "accepted", acl: ${acl} }) }`;
+  await site.open({ acl: { file: site.write("acl", "allow all #\n") } }, ["ann"], hooks);
+  await subscribeAndLeave(site, ["denied", "forbidden"]);
+  await site.broker.stop();
+  await site.open({ acl: { file: site.write("acl", "forbid all forbidden\ndeny all denied\n") } }, ["ann"], hooks);
+  while ((await deniedFilters(site)).length === 0) await pollInterval();
+  assert.deepEqual(await deniedFilters(site), ["forbidden"]);
+});

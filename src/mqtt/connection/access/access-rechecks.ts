@@ -13,6 +13,7 @@ import { closeConnection, ConnectRefused, guarded } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import type { ConnectionContext } from "../context.ts";
 import { DelayedSenders } from "./delayed-senders.ts";
+import { formerRightsOf } from "./former-rights.ts";
 import { renewIdentity } from "./identity.ts";
 import { resolveTenant } from "../tenants/join-tenant.ts";
 import type { ListenerContext } from "../listener-context.ts";
@@ -92,12 +93,14 @@ export class AccessRechecks {
 
   readonly #recheckAll = coalesced(() => this.#visitAll((connection) => this.recheck(connection)));
 
-  readonly #checkSubscriptions = coalesced(async () => {
+  /** Reports the subscriptions that the rules would now refuse. Call once the listeners are open. */
+  readonly checkSubscriptions: () => Promise<void> = coalesced(async () => {
     const { statistics, dependencies } = this.#context;
     let subscriptions = 0;
     for (const session of dependencies.sessions.clients()) {
       if (this.#isClosed) return;
-      statistics.refusedSubscriptions.check(session);
+      const former = session.permissions === null ? formerRightsOf(this.#context, session) : null;
+      statistics.refusedSubscriptions.check(session, former);
       subscriptions += 1 + session.subscriptions.size;
       if (subscriptions < subscriptionsPerTurn) continue;
       subscriptions = 0;
@@ -136,7 +139,7 @@ export class AccessRechecks {
     this.#settling = null;
     this.#disconnectLater();
     this.delayedSenders.dropRevoked();
-    if (this.#haveRulesChanged) void this.#checkSubscriptions();
+    if (this.#haveRulesChanged) void this.checkSubscriptions();
     this.#haveRulesChanged = false;
   }
 

@@ -11,7 +11,7 @@ import {
 } from "../../../foundation/protocol/mod.ts";
 import type { Decision } from "../../../security/authentication/mod.ts";
 import { decodeLastConnection, lostFilterOf, lostUser } from "../../../storage/store/mod.ts";
-import { accessLossOf, type DeniedFilter, isReservation, type Session } from "../../session/mod.ts";
+import { accessLossOf, type DeniedFilter, isReservation, originsOf, type Session } from "../../session/mod.ts";
 import { ConnectRefused } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import { unsubscribe } from "../subscribe/handle-unsubscribe.ts";
@@ -56,15 +56,14 @@ function* findWithdrawn(
   clientId: string,
   reclaim: () => PacketSteps,
 ): PacketSteps<readonly DeniedFilter[]> {
-  const { dependencies, statistics } = connection.context;
+  const { dependencies } = connection.context;
   if (connection.permissions === null && dependencies.hooks.authorizeSubscribe === null) return nothingDenied;
   const session = dependencies.sessions.get(clientId);
   if (session?.outlivesConnection !== true) return nothingDenied;
   // `askForConsent` has checked these subscriptions.
   if (needsConsent(connection) && (isForeign(session, connection) || hasInherited(session))) return nothingDenied;
-  const own = requestsOf(session).filter(
-    ({ target, isAssigned }) => !isAssigned && !statistics.refusedSubscriptions.isExempt(session, filterText(target)),
-  );
+  const origins = originsOf(session);
+  const own = requestsOf(session).filter(({ target, isAssigned }) => !isAssigned && !origins.has(filterText(target)));
   const withdrawn: DeniedFilter[] = [];
   let hasWaited = false;
   let isOutage = false;

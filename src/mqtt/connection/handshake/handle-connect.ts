@@ -63,6 +63,7 @@ import { checkTenantLock } from "../tenants/locked-tenants.ts";
 import { isOvertaken, withRetries } from "../publish/temporary-refusals.ts";
 import { checkTenantWill } from "../tenants/tenant-quotas.ts";
 import { sendPacket } from "../output/send-packet.ts";
+import { inheritOrigins } from "../subscribe/login-subscriptions.ts";
 import { checkResume, dropWithdrawn, inheritedMessagesOf, nothingDenied } from "../access/resume-rights.ts";
 import { InheritedMessages } from "../access/inherited-messages.ts";
 import { ProvisionalResume } from "./provisional-resume.ts";
@@ -379,6 +380,7 @@ function openSession(
       foreign !== null
         ? new InheritedMessages(connection)
         : inheritedMessagesOf(connection, sessions.get(terms.clientId), denied);
+  if (!terms.cleanStart) inheritOrigins(connection, sessions.get(terms.clientId));
   const request = {
     clientId: terms.clientId,
     cleanStart: terms.cleanStart,
@@ -422,7 +424,7 @@ function openSession(
   const hooks = notifyConnected(connection, session, isIntact && provisional === null);
   if (!present) return;
   session.rewind();
-  // Only the hooks can tell which of the subscriptions they have made.
+  // The hooks may adopt subscriptions that the client has made.
   const check = (): void => connection.context.statistics.refusedSubscriptions.check(session);
   if (hooks === null) check();
   else void hooks.finished.then(check);

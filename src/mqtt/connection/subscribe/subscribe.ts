@@ -23,6 +23,7 @@ import { shown } from "../client-problems.ts";
 import type { Connection } from "../connection.ts";
 import { beginReplay } from "./lasting-replays.ts";
 import type { PreparedStart } from "./stream-subscriptions.ts";
+import { noteOrigin } from "./login-subscriptions.ts";
 import { admitsSubscription } from "../tenants/tenant-quotas.ts";
 
 /** Maximum length of a share name, which is kept with every message queued for the shared subscription. */
@@ -57,7 +58,7 @@ export function reasonOf(code: ReasonCode): string {
 export function subscribe(
   connection: Connection,
   session: Session,
-  entry: SubscribeEntry & RoutedOptions,
+  entry: SubscribeEntry & RoutedOptions & { readonly isOfLogin?: boolean },
   identifier: number,
   start: PreparedStart | null = null,
 ): ReasonCode | "unstored" {
@@ -107,6 +108,7 @@ export function subscribe(
   const replays = wantsRetained && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter);
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
   const subscription = subscribeSession(session, wanted, replays ? "replays" : "plain");
+  noteOrigin(connection, subscription, entry.isOfLogin === true ? "login" : isNew ? "new" : "repeated");
   connection.context.events?.subscribed(connection, entry.filter, qos);
   if (isConsumer) streams.subscribed(connection, session, subscription, start);
   else if (isNew) warnOfMissingDestination(connection, local);

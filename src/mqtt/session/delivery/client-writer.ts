@@ -1,4 +1,5 @@
 import type { Qos, TopicName } from "../../../foundation/protocol/mod.ts";
+import type { SubscriptionOrigins } from "../subscription-origins.ts";
 import type { DeliveryOptions, Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { Session } from "../session.ts";
@@ -38,6 +39,8 @@ export interface OutputUsage {
 export interface ClientWriter {
   /** The result of authentication. Absent for an in-process client. */
   readonly identity?: { readonly userName: string | null };
+  /** Null if all subscriptions are the client's own. */
+  readonly origins?: SubscriptionOrigins | null;
   /** Checks the messages that may have been queued for another user. After null, it calls {@link pumpLater}. */
   readonly inherited?: { readonly isOfOtherUser: boolean; decide(topic: TopicName, qos: Qos): boolean | null } | null;
   /** Maximum number of QoS 1 and 2 messages in flight: the lower of the client's Receive Maximum and our limit. */

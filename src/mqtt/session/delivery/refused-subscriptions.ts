@@ -10,19 +10,19 @@ import {
 } from "../../../foundation/protocol/mod.ts";
 import type { Decision, Permissions } from "../../../security/authentication/mod.ts";
 import { lostFilterOf } from "../../../storage/store/mod.ts";
-import type { Subscription } from "../../router/mod.ts";
 import { isReservation } from "../groups/reservation.ts";
+import { originsOf, type WithOrigins } from "../subscription-origins.ts";
 import type { LossCause, LossTable } from "./losses.ts";
 
+type FormerRights = Pick<Permissions, "maySubscribe">;
 type Denial = Decision & { readonly allowed: false };
 
 /** The parts of a session that are checked. */
-export interface Subscribed {
+export interface Subscribed extends WithOrigins {
   readonly clientId: string;
   readonly tenant: { readonly name: string } | null;
   readonly permissions: Permissions | null;
-  readonly subscriptions: Iterable<Subscription>;
-  readonly context: { now(): number };
+  readonly context: WithOrigins["context"] & { now(): number };
 }
 
 interface Checked {
@@ -55,9 +55,7 @@ export class RefusedSubscriptions {
   /** Only sessions that have had a refused subscription or a withheld message. */
   readonly #checked = new WeakMap<Subscribed, Checked>();
   /** Some of the clients with a refused subscription. */
-  readonly #reminded = new Set<string>();
-  /** The filters that `afterConnect` hooks have given a session. The store does not mark them. */
-  readonly #loginFilters = new WeakMap<Subscribed, Set<string>>();
+  readonly #reminded = new Map<string, FormerRights | null>();
   /** The filters that resumed sessions have lost, without their tenants. Their queued messages are withheld later. */
   readonly #removed = new WeakMap<Subscribed, Map<TopicFilter, LossCause>>();
   #remindedAt = 0;
@@ -66,22 +64,15 @@ export class RefusedSubscriptions {
     this.#losses = losses;
   }
 
-  /** Call when an `afterConnect` hook has made a subscription, for which the client needs no right. */
-  exempt(session: Subscribed, filter: string): void {
-    this.#loginFilters.set(session, (this.#loginFilters.get(session) ?? new Set<string>()).add(filter));
-  }
-
-  /** True if {@link exempt} was called since the session came to this shard. */
-  isExempt(session: Subscribed, filter: string): boolean {
-    return this.#loginFilters.get(session)?.has(filter) === true;
-  }
-
-  /** Call when a session's rights may have changed. Rights that need a lookup wait for a withheld message. */
-  check(session: Subscribed): void {
-    if (session.permissions === null) return;
+  /**
+   * Call when a session's rights may have changed. Rights that need a lookup wait for a withheld message.
+   * @param former stands for the permissions of a session that has been offline since the start
+   */
+  check(session: Subscribed, former: FormerRights | null = null): void {
+    if (session.permissions === null && former === null) return;
     this.#checked.delete(session);
-    if (session.permissions.isExternal === true) return;
-    const checked = this.#evaluate(session);
+    if (session.permissions?.isExternal === true) return;
+    const checked = this.#evaluate(session, former);
     if (checked.refused.length > 0) this.#checked.set(session, checked);
   }
 
@@ -115,13 +106,16 @@ export class RefusedSubscriptions {
   remind(now: number, sessions: { get(clientId: string): Subscribed | null }): void {
     if (now - this.#remindedAt < remindMilliseconds) return;
     this.#remindedAt = now;
-    const known = Array.from(this.#reminded, (clientId) => sessions.get(clientId));
+    const known = Array.from(this.#reminded, ([clientId, former]) => [sessions.get(clientId), former] as const);
     this.#reminded.clear();
-    for (const session of known) if (session !== null) this.check(session);
+    for (const [session, former] of known)
+      if (session !== null) this.check(session, session.writer === null ? former : null);
   }
 
-  #evaluate(session: Subscribed): Checked {
-    const { permissions, clientId } = session;
+  #evaluate(session: Subscribed, former: FormerRights | null = null): Checked {
+    const { clientId } = session;
+    const permissions = session.permissions ?? former;
+    const origins = originsOf(session);
     const checked: Checked = { at: session.context.now(), refused: [] };
     for (const { node, group, isAssigned } of session.subscriptions) {
       const filter = localName(node.filter).replace(position, "") as TopicFilter;
@@ -129,7 +123,7 @@ export class RefusedSubscriptions {
       const isWorker = kind === "queue" || (kind === "stream" && group !== null);
       const target = { filter, shareName: group?.shareName ?? null };
       // The rules do not apply to a subscription that the broker has made, unless it names a stream or queue.
-      if (kind === undefined && (isAssigned || this.isExempt(session, filterText(target)))) continue;
+      if (kind === undefined && (isAssigned || origins.has(filterText(target)))) continue;
       if (isReservation(filter) || node.filter === lostFilterOf(clientId)) continue;
       const apply = (decision: Decision | undefined): void => {
         if (decision === undefined || decision.allowed || decision.isTemporary === true) return;
@@ -137,7 +131,7 @@ export class RefusedSubscriptions {
         checked.refused.push({ filter: node.filter, cause });
         this.#losses.open(session.tenant?.name, cause).add(clientId, filterText(target), 0);
         if (this.#reminded.size === 0) this.#remindedAt = checked.at;
-        if (this.#reminded.size < remindedMax) this.#reminded.add(clientId);
+        if (this.#reminded.size < remindedMax) this.#reminded.set(clientId, former);
       };
       const decision = permissions?.maySubscribe(target);
       if (decision instanceof Promise) void decision.then(apply);

@@ -18,7 +18,7 @@ export function recordOpen(
   const { journal } = session.context;
   const { log } = journal;
   if (log === null) return false;
-  const { clientId, expirySeconds, will, writer } = session;
+  const { clientId, expirySeconds, will } = session;
   if (!present && expirySeconds > 0) {
     session.durable = new DurableQueue(log.nextSession(), session.context, log, expirySeconds);
     session.durable.begunAt = log.nextHandle;
@@ -33,15 +33,8 @@ export function recordOpen(
   }
   const isLonger = expirySeconds > durable.expirySeconds;
   recordExpiry(session);
-  // Messages that may have been sent before a crash count until they are resent.
-  const quota = Math.max(writer?.sendQuota ?? 0, durable.unsureCount);
   if (present) durable.resumedAt = log.nextHandle;
-  log.presenceOf(durable.session, {
-    offlineSince: 0,
-    sentTo: durable.usedTo,
-    quota: Math.min(quota, 0xffff),
-    lastConnection,
-  });
+  recordConnected(session, lastConnection);
   if (isWillRecorded) log.will(durable.session, will.publication, will.delaySeconds);
   else if (durable.hasWill) log.willGone(durable.session);
   durable.hasWill = isWillRecorded;
@@ -51,6 +44,14 @@ export function recordOpen(
   }
   // A client may reconnect before its session's creation is committed. The session then still counts as new.
   return !present || !journal.isSafe(durable.begunAt) || isLonger || will !== null;
+}
+
+/** Records that the session's client is connected. */
+export function recordConnected({ durable, writer }: Session, lastConnection: string): void {
+  if (durable === null) return;
+  // Messages that may have been sent before a crash count until they are resent.
+  const quota = Math.min(Math.max(writer?.sendQuota ?? 0, durable.unsureCount), 0xffff);
+  durable.log.presenceOf(durable.session, { offlineSince: 0, sentTo: durable.usedTo, quota, lastConnection });
 }
 
 /** Milliseconds that a client has to notice a restart or a failover and reconnect, before its will is published. */

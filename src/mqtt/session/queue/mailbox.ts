@@ -42,6 +42,8 @@ export class Mailbox {
   willIndex: QueuedWills | null = null;
   /** The registry's charge for this session; 0 once the session has left the registry. */
   heapBytes = 0;
+  /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
+  lastConnection = "";
 
   constructor(clientId: string, context: SessionContext) {
     this.clientId = clientId;

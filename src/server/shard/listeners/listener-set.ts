@@ -110,6 +110,7 @@ export class ListenerSet {
     await this.#addUnopened(ofBroker);
     await shardFiles()?.catchUp("all");
     this.#dependencies.shard.context.willChecks.listenersOpened();
+    void this.#dependencies.shard.context.rechecks?.checkSubscriptions();
   }
 
   /** Enables the check of stored credentials for the TLS listeners that only other shards open. */
