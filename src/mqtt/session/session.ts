@@ -101,7 +101,7 @@ export class Session extends Mailbox implements Receiver {
     this.#timer = endsAt === Infinity && willAt === Infinity ? null : new SessionTimer(this, endsAt, willAt);
   }
 
-  /** Schedules `SessionRegistry.onWheel` for `due`, or by default for the earlier deadline. */
+  /** Schedules `OfflineDeadlines.onWheel` for `due`, or by default for the earlier deadline. */
   schedule(due: number = Math.min(this.endsAt, this.willAt)): void {
     if (this.#timer !== null && due !== Infinity) this.context.loop.wheel.schedule(this.#timer, due);
   }

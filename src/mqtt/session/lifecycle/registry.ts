@@ -11,6 +11,7 @@ import { MemberReturns } from "../groups/member-returns.ts";
 import { FillingQueues } from "../limits/filling-queues.ts";
 import { SharedCopies } from "../limits/shared-copies.ts";
 import { isReservedClientId, LocalSession } from "../local/local-session.ts";
+import { isPartitioned, OfflineDeadlines } from "./offline-deadlines.ts";
 import type { OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "../stored/read-ahead.ts";
 import { TailCache } from "../stored/tail-cache.ts";
@@ -45,15 +46,8 @@ export interface RegistryDependencies extends ShardServices {
   readonly allShardsReady: () => boolean;
 }
 
-/** Milliseconds between checks of whether this node is still partitioned. */
-const partitionPollMilliseconds = 1000;
-
-/** Milliseconds between checks of whether all shards have joined. */
-const startupPollMilliseconds = 100;
-
-/** Sessions that one tick expires or searches, and the delay of each further batch of timers. */
+/** Sessions that one tick searches. */
 const sessionsPerTick = 4096;
-const timerBatchMilliseconds = 100;
 
 /** Subscriptions of an ending session that are removed per step. */
 const subscriptionsPerStep = 256;
@@ -82,6 +76,7 @@ export class SessionRegistry {
   #stopping = false;
   readonly #context: SessionContext;
   readonly awaited: AwaitedClients;
+  readonly deadlines: OfflineDeadlines;
   readonly wills: WillPublisher;
   readonly filling: FillingQueues = new FillingQueues();
   readonly #discardLog: DiscardLog;
@@ -94,8 +89,6 @@ export class SessionRegistry {
   #searchAt = 0;
   /** The queues that the current search has not visited yet. */
   #search: Iterator<Session> | null = null;
-  /** Session timers that have fired since the last tick. */
-  #firedTimers = 0;
 
   constructor(dependencies: RegistryDependencies) {
     this.wills = new WillPublisher(dependencies);
@@ -123,6 +116,7 @@ export class SessionRegistry {
     this.groups = { backlogs, delivery, returns: new MemberReturns(this.#context, backlogs) };
     dependencies.router.onGroupChanged = (group, where) => backlogs.membersChanged(group, where);
     dependencies.dispatcher.groups = delivery;
+    this.deadlines = new OfflineDeadlines(this.#context);
     this.awaited = new AwaitedClients(this.#context);
   }
 
@@ -332,7 +326,7 @@ export class SessionRegistry {
 
   /** Called several times a second. @param now monotonic milliseconds */
   onTick(now: number): void {
-    this.#firedTimers = 0;
+    this.deadlines.onTick();
     this.#discardLog.flush();
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
@@ -375,7 +369,7 @@ export class SessionRegistry {
     if (old !== null && (hasEnded || this.#context.loop.wheel.now >= Math.min(old.endsAt, old.willAt))) {
       // After a restart, the client may reconnect before the timer wheel has fired an overdue timer.
       old.unschedule();
-      this.#onTimer(old);
+      this.deadlines.run(old);
     }
     if (old?.writer) {
       this.#context.statistics.takeovers++;
@@ -553,7 +547,7 @@ export class SessionRegistry {
     for (const subscription of session.subscriptions.shared) this.#context.router.refresh(subscription);
     const will = session.will;
     // MQTT 5.0 section 3.1.3.2.2. A takeover counts as the end of the connection.
-    if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.wills.publish(session);
+    if (will !== null && will.delaySeconds === 0 && !isPartitioned(session)) this.wills.publish(session);
     if (then === "resume") this.groups.returns.takenOver(session);
     if (then !== "wait") return;
     this.groups.returns.offline(session);
@@ -565,55 +559,6 @@ export class SessionRegistry {
 
   #startTimers(session: Session, offlineSince: number): void {
     this.#charge(session);
-    const { expirySeconds, will } = session;
-    const endsAt = expirySeconds === neverExpires ? Infinity : offlineSince + expirySeconds * 1000;
-    session.waitFor(endsAt, will === null ? Infinity : offlineSince + will.delaySeconds * 1000);
-    session.schedule();
-  }
-
-  /** After a long downtime, a whole fleet expires at once. A client that returns meanwhile runs its own timer first. */
-  onWheel(session: Session): void {
-    const { loop } = this.#context;
-    const batch = Math.floor(this.#firedTimers++ / sessionsPerTick);
-    if (batch === 0) this.#onTimer(session);
-    else session.schedule(loop.now() + batch * timerBatchMilliseconds);
-  }
-
-  #onTimer(session: Session): void {
-    const { loop, allShardsReady } = this.#context;
-    const now = loop.now();
-    // The journal may be closed. The will stays stored, and the next owner of the session publishes it.
-    if (this.#stopping && session.will !== null && this.#context.journal.isReplicated === true) return;
-    if (session.will !== null && !allShardsReady()) {
-      // Sessions on shards that have not joined yet would miss the will.
-      session.schedule(now + startupPollMilliseconds);
-      return;
-    }
-    // [MQTT-3.1.2-8] Whichever comes first: the delay, or the session's end.
-    if (now >= session.endsAt) {
-      const { hooks, statistics } = this.#context;
-      statistics.sessionsExpired++;
-      if (hooks.sessionExpired !== null) hooks.observe(hooks.sessionExpired, clientFields(session.clientId));
-      this.discard(session, "expired");
-      return;
-    }
-    if (now >= session.willAt) {
-      if (this.#isPartitioned(session)) {
-        // The will stays due, so a client that reconnects before the next check does not cancel it.
-        session.schedule(Math.min(session.endsAt, now + partitionPollMilliseconds));
-        return;
-      }
-      session.waitFor(session.endsAt, Infinity);
-      this.wills.publish(session);
-    }
-    session.schedule();
-  }
-
-  /**
-   * Returns true while a will published here would not reach offline subscribers. Another node may own the session by
-   * now, and then publishes the will.
-   */
-  #isPartitioned({ persistent }: Session): boolean {
-    return persistent && this.#context.journal.state === "cut_off";
+    this.deadlines.start(session, offlineSince);
   }
 }

@@ -20,6 +20,6 @@ export class SessionTimer implements WheelEntry {
   }
 
   onWheel(): void {
-    this.#session.context.sessions.onWheel(this.#session);
+    this.#session.context.sessions.deadlines.onWheel(this.#session);
   }
 }
