@@ -1,6 +1,6 @@
-// A client needs no right to the subscriptions that `afterConnect` hooks have made for its login. Their filters are part
-// of the session's last connection, which the store, handoffs and exports carry. A release that does not know them
-// omits them when the client connects, so a record without them means that the origins are unknown.
+// A client needs no right to the subscriptions that `afterConnect` hooks have made for its login. Their filters are
+// part of the session's last connection, which the store, handoffs and exports carry. A release that does not know
+// them omits them when the client connects, so a record without them means that the origins are unknown.
 import { filterText, localName } from "../../foundation/protocol/mod.ts";
 import { decodeLastConnection, type SubscriptionOrigin } from "../../storage/store/mod.ts";
 import type { Subscription } from "../router/mod.ts";

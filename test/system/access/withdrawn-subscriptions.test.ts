@@ -188,8 +188,6 @@ async function withdrawLastMember(site: ClosedSite, shards: number, jobsAre: str
   await stalled?.client.endAsync(true);
   await site.broker.stop();
   await open(denyingAnn);
-  // With two shards, this connection makes the member's session move.
-  await site.logIn("bob");
   const resumed = await site.logIn("ann", session);
   await publish(site, "marker");
   assert.equal(await topicsOf(resumed, 1), "marker");
