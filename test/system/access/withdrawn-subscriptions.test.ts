@@ -201,7 +201,9 @@ for (const shards of [1, 2]) {
       await withdrawLastMember(site, shards, jobsAre);
       const next = await site.logIn("bob", { ...persistent, clientId: "next" });
       await next.client.subscribeAsync(group, { qos: 1 });
-      assert.equal(await topicsOf(next, 4), "jobs/secret jobs/open jobs/secret jobs/open");
+      // A returned job can wait on another shard than the other jobs.
+      const topics = (await topicsOf(next, 4)).split(" ").toSorted();
+      assert.deepEqual(topics, ["jobs/open", "jobs/open", "jobs/secret", "jobs/secret"]);
     });
   }
 
@@ -215,6 +217,25 @@ for (const shards of [1, 2]) {
     assert.match(await site.problems(), /no permitted member/);
   });
 }
+
+scenario("jobs outlast the right of a last member that resumes on another shard", async () => {
+  await using site = new ClosedSite();
+  await openWithRules(site, "allow all #\n", { shards: 2 });
+  // Some of these sessions move.
+  const names = Array.from({ length: 16 }, (_, index) => `w${index}`);
+  for (const clientId of names) {
+    const { client } = await site.logIn("ann", { ...persistent, clientId });
+    await client.subscribeAsync(`$share/g/${clientId}`, { qos: 1 });
+    await client.endAsync();
+  }
+  await publish(site, ...names);
+  await site.broker.stop();
+  await openWithRules(site, "deny subscribe # client=w*\nallow all #\n", { shards: 2 });
+  for (const clientId of names) await site.logIn("ann", { ...persistent, clientId });
+  const next = await site.logIn("ann", session);
+  for (const name of names) await next.client.subscribeAsync(`$share/g/${name}`, { qos: 1 });
+  assert.deepEqual((await topicsOf(next, names.length)).split(" ").toSorted(), names.toSorted());
+});
 
 const newSessionsOnly = `{
   afterConnect({ client, sessionPresent }, broker) {
