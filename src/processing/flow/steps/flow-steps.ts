@@ -54,7 +54,7 @@ const sliceBytesMax = defaultValuesMax * bytesPerValue;
 
 const mayBeOutdated = "window: a correction may have followed this result; its record exceeded max_bytes";
 
-const lacksStep = "window: the flow no longer has the step of this window, or an edit or an eviction has ended it";
+const lacksStep = "window: the flow no longer has the step of this window, or an edit has ended the window";
 
 const absent = Symbol("absent");
 
