@@ -218,10 +218,9 @@ for (const shards of [1, 2]) {
   });
 }
 
-scenario("jobs outlast the right of a last member that resumes on another shard", async () => {
+scenario("jobs outlast the rights of many last members on two shards", async () => {
   await using site = new ClosedSite();
   await openWithRules(site, "allow all #\n", { shards: 2 });
-  // Some of these sessions move.
   const names = Array.from({ length: 16 }, (_, index) => `w${index}`);
   for (const clientId of names) {
     const { client } = await site.logIn("ann", { ...persistent, clientId });

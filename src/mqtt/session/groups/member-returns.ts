@@ -60,7 +60,7 @@ export class MemberReturns {
 
   /**
    * Removes any subscription whose right is withdrawn, before the new connection is sent a message. The session always
-   * reserves the group's jobs: it may have just arrived on this shard, which then knows of no backlog yet.
+   * reserves the group's jobs: even if none waits now, its jobs in flight are about to become a backlog.
    */
   withdraw(session: Session, subscription: Subscription): void {
     const { group } = subscription;
