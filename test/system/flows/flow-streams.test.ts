@@ -3,6 +3,7 @@ import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import type { ApiSchemas } from "../../../src/admin/http/mod.ts";
+import { Semaphore } from "../../../src/foundation/base/mod.ts";
 import { akasaMain } from "../../kit/akasa-main.ts";
 import { freePorts, type RealClient, run, shardsUnderTest, temporaryFolder } from "../../kit/mod.ts";
 import { numbers } from "../../kit/streams-under-test.ts";
@@ -43,9 +44,12 @@ async function api<Result>(line: string, body?: object, key = files.keys.all): P
   return JSON.parse(text || "null") as Result;
 }
 
+/** The broker refuses a change that waits for ten seconds behind other changes, as it may on a busy machine. */
+const creations = new Semaphore(1);
+
 /** Creates the stream `name` for the topics below `name/`. */
 function createStream(name: string, settings: object = {}): Promise<unknown> {
-  return api(`PUT /streams/${name}`, { filter: `${name}/#`, ...settings });
+  return creations.run(() => api(`PUT /streams/${name}`, { filter: `${name}/#`, ...settings }));
 }
 
 function writeFlow(name: string, from: string, keys: object = {}): void {
