@@ -14,6 +14,7 @@ import {
   sharedSourceOf,
 } from "./module-graph.ts";
 import { shardFiles } from "./files/shard-files.ts";
+import { withoutWarnings } from "./platform/without-warnings.ts";
 
 const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
 
@@ -123,7 +124,7 @@ function formatOf(path: string, source: string, declared: string | null | undefi
   if (ending.startsWith(".c")) return `commonjs${suffix}`;
   if (typeof declared === "string" && /^(?:module|commonjs)/.test(declared)) return declared;
   try {
-    compileFunction(suffix === "" ? source : nodeModule.stripTypeScriptTypes(source));
+    compileFunction(suffix === "" ? source : withoutWarnings(() => nodeModule.stripTypeScriptTypes(source)));
     return `commonjs${suffix}`;
   } catch {
     // The source has syntax that only an ECMAScript module allows, or the import reports its error.

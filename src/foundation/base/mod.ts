@@ -151,3 +151,4 @@ export { withCurrentKeys } from "./files/stored-keys.ts";
 export { crc32c, crcOfWords, crcTables } from "./crc.ts";
 export { asciiJson, escapedJson } from "./text/ascii-json.ts";
 export { holdProcess, keepProcessAlive } from "./time/hold-process.ts";
+export { withoutWarnings } from "./platform/without-warnings.ts";

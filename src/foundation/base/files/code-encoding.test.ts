@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { codeEncodingProblemOf } from "./code-encoding.ts";
 
@@ -33,4 +34,13 @@ test("an invalid byte is found in each kind of literal, in any kind of module", 
     for (const code of literals) assert.equal(lineOf(`${start} // ä ö\n${code}; // ü\n"ü"`), "line 2", start + code);
   }
   assert.equal(lineOf('{\n"a": 1,\n"b": "ü"}'), "line 3");
+});
+
+test("the check of an ECMAScript module prints no warning", () => {
+  // Node.js warns only once in a process.
+  const script = `import { codeEncodingProblemOf } from ${JSON.stringify(import.meta.resolve("./code-encoding.ts"))};
+    console.log(codeEncodingProblemOf(Buffer.from("export {}; // Jörg", "latin1")));`;
+  const { stdout, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" });
+  assert.match(stdout, /null/);
+  assert.doesNotMatch(stderr, /stripTypeScriptTypes/);
 });

@@ -1,6 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import * as nodeModule from "node:module";
 import { compileFunction } from "node:vm";
+import { withoutWarnings } from "../platform/without-warnings.ts";
 import { decodeText, encodingOf, notUtf8, undecodable } from "./text-file.ts";
 
 /**
@@ -37,7 +38,7 @@ function parses(code: string): boolean {
     // The code may be an ECMAScript module, or TypeScript.
   }
   try {
-    nodeModule.stripTypeScriptTypes(code);
+    withoutWarnings(() => nodeModule.stripTypeScriptTypes(code));
     return true;
   } catch (error) {
     // Such syntax is valid, and a loader of the application may support it.

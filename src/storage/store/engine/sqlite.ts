@@ -3,7 +3,7 @@ import { createReadStream, existsSync, statSync } from "node:fs";
 import type { DatabaseSync, DatabaseSyncOptions } from "node:sqlite";
 import { pathToFileURL } from "node:url";
 import { toNamespacedPath } from "node:path";
-import { isError } from "../../../foundation/base/mod.ts";
+import { isError, withoutWarnings } from "../../../foundation/base/mod.ts";
 import { damaged } from "../events/damaged.ts";
 
 /** SQLite's primary result codes. */
@@ -14,15 +14,8 @@ const sharedMemorySize = 4874;
 
 /** Opens a database file, or creates it unless `readOnly` is set. */
 export function openSqlite(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
-  // Node.js 24 warns that the module is experimental when it is loaded. An operator can do nothing about that.
-  const emitWarning = Object.getOwnPropertyDescriptor(process, "emitWarning") as PropertyDescriptor;
-  Object.defineProperty(process, "emitWarning", { ...emitWarning, value: () => {} });
-  let sqlite;
-  try {
-    sqlite = process.getBuiltinModule("node:sqlite");
-  } finally {
-    Object.defineProperty(process, "emitWarning", emitWarning);
-  }
+  // Node.js 24 warns that the module is experimental when it is loaded.
+  const sqlite = withoutWarnings(() => process.getBuiltinModule("node:sqlite"));
   // Unlike `node:fs`, SQLite does not add the prefix that lifts the limit of 260 characters on Windows.
   const isLong = path.length > 240 && !path.startsWith("file:");
   return new sqlite.DatabaseSync(isLong ? toNamespacedPath(path) : path, options);
