@@ -15,7 +15,7 @@ import type { MessageLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
 
 /** Version of the export format. Like the storage format, it rises whenever exported data gains a meaning. */
-export const archiveVersion = 2;
+export const archiveVersion = 3;
 
 /** A session. Its subscriptions, will and messages have their own lines. */
 export interface SessionLine {
@@ -42,6 +42,18 @@ export interface SubscriptionLine {
   readonly options: number;
   /** Subscription Identifier; 0: none. */
   readonly identifier: number;
+  /** Present if an operator or a program has made the subscription, so that its client needs no right to it. */
+  readonly isAssigned?: true;
+  /** Present if the session has not had all retained messages of the subscription. */
+  readonly isReplaying?: true;
+}
+
+/** A part of the position of an unfinished replay of retained QoS 2 messages. */
+export interface ReplayLine {
+  readonly kind: "replay";
+  readonly clientId: string;
+  /** The stored record without its prefix. */
+  readonly position: string;
 }
 
 /** A filter by which a flow's queue gets its messages. */
@@ -229,6 +241,7 @@ export type ArchiveLine =
   | HeadLine
   | SessionLine
   | SubscriptionLine
+  | ReplayLine
   | FlowFilterLine
   | RecordLine
   | WillLine
@@ -347,9 +360,12 @@ export const lineSchemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<t
       filter: Type.String({ minLength: 1 }),
       options: Type.Integer({ minimum: 0, maximum: 0x3f }),
       identifier: Type.Integer({ minimum: 0, maximum: 268_435_455 }),
+      isAssigned: Type.Optional(Type.Literal(true)),
+      isReplaying: Type.Optional(Type.Literal(true)),
     },
     exact,
   ),
+  replay: Type.Object({ kind: Type.String(), clientId, position: Type.String({ minLength: 1 }) }, exact),
   "flow-filter": Type.Object({ kind: Type.String(), clientId, filter: Type.String({ minLength: 1 }) }, exact),
   record: Type.Object(
     { kind: Type.String(), clientId, of: Type.Enum([...recordKinds]), value: Type.Object({}) },

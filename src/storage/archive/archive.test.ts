@@ -72,7 +72,9 @@ const everything: readonly ArchiveLine[] = [
   head,
   session("a"),
   session("b"),
-  { kind: "subscription", clientId: "a", filter: "$share/g/x/#", options: 0x2d, identifier: 7 },
+  { kind: "subscription", clientId: "a", filter: "$share/g/x/#", options: 0x2d, identifier: 7, isAssigned: true },
+  { kind: "subscription", clientId: "b", filter: "s/#", options: 2, identifier: 0, isReplaying: true },
+  { kind: "replay", clientId: "b", position: "\0after\0s/#\0s/1" },
   { kind: "will", clientId: "b", delaySeconds: 9, message: message("gone", { qos: 2, retain: true }) },
   { kind: "received", clientId: "a", packetId: 65_535 },
   {
@@ -122,7 +124,7 @@ describe("export and import", () => {
     const counts = await importLines(folder.path("one"), texts(everything));
     assert.deepEqual(counts, {
       sessions: 2,
-      subscriptions: 1,
+      subscriptions: 2,
       queuedMessages: 4,
       retainedMessages: 1,
       delayedMessages: 2,
@@ -320,7 +322,7 @@ describe("looking into a data folder", () => {
             clientId: "b",
             expirySeconds: 100,
             offlineSince: 1_700_000_000_000,
-            subscriptions: 0,
+            subscriptions: 1,
             queuedMessages: 1,
             unreleased: 0,
             hasWill: true,

@@ -4,6 +4,8 @@ import {
   isFlowSession,
   lostConnection,
   Publication,
+  assignedBit,
+  replayMarkOf,
   replayRecordPrefix,
   withoutMarks,
   type QueuedMessage,
@@ -164,10 +166,19 @@ class LineCollector implements ViewVisitor {
   }
 
   subscription(session: number, filter: string, storedOptions: number, identifier: number): void {
-    if (filter.startsWith(replayRecordPrefix)) return undefined;
-    const options = withoutMarks(storedOptions);
+    if (filter.startsWith(replayRecordPrefix)) {
+      const position = filter.slice(replayRecordPrefix.length);
+      return this.#add(session, (clientId) => ({ kind: "replay", clientId, position }));
+    }
     if (!isFlowSession(this.#clients.get(session) ?? "")) {
-      return this.#add(session, (clientId) => ({ kind: "subscription", clientId, filter, options, identifier }));
+      const fields = {
+        filter,
+        options: withoutMarks(storedOptions),
+        identifier,
+        ...((storedOptions & assignedBit) !== 0 && { isAssigned: true as const }),
+        ...(replayMarkOf(storedOptions) === "unfinished" && { isReplaying: true as const }),
+      };
+      return this.#add(session, (clientId) => ({ kind: "subscription", clientId, ...fields }));
     }
     const record = recordOfFilter(filter);
     if (record !== null) return this.record(session, record);

@@ -8,6 +8,9 @@ import {
   localSubscriptionOptions,
   recordBytesMax,
   recordOfFilter,
+  assignedBit,
+  replayRecordPrefix,
+  withReplayMark,
   type StateRecord,
   withSkippedNumbers,
 } from "../store/mod.ts";
@@ -174,6 +177,9 @@ class LineImporter {
       case "subscription":
         this.#subscription(line);
         return;
+      case "replay":
+        log.subscribed(this.#of(line.clientId), replayRecordPrefix + line.position, 0, 0);
+        return;
       case "flow-filter":
         log.subscribed(this.#ofFlow(line.clientId), line.filter, localSubscriptionOptions, 0);
         return;
@@ -206,10 +212,14 @@ class LineImporter {
   }
 
   /** Older exports have the filters and records of flows as subscriptions. */
-  #subscription({ clientId, filter, options, identifier }: SubscriptionLine): void {
+  #subscription({ clientId, filter, options, identifier, isAssigned, isReplaying }: SubscriptionLine): void {
     const record = isFlowSession(clientId) ? recordOfFilter(filter) : null;
     if (record !== null) return this.#record(clientId, record);
-    this.#log.subscribed(this.#of(clientId), filter, options, identifier);
+    const marked = withReplayMark(
+      isAssigned ? options | assignedBit : options,
+      isReplaying ? "unfinished" : "finished",
+    );
+    this.#log.subscribed(this.#of(clientId), filter, marked, identifier);
     if (!isFlowSession(clientId)) this.counts.subscriptions++;
   }
 

@@ -126,7 +126,7 @@ export interface StoreVisitor {
 
 /**
  * Marks a subscription that an operator or a program has made, in a bit that SUBSCRIBE reserves. A release that ignores
- * the bit checks the subscription like any other, so the bit needs no format version. Exports omit it.
+ * the bit checks the subscription like any other, so the bit needs no format version.
  */
 export const assignedBit = 0x40;
 
@@ -135,7 +135,7 @@ export type ReplayMark = "finished" | "unfinished";
 
 const unfinishedBit = 0x80;
 
-/** Adds the mark to a subscription's options byte. It is ignored and omitted like {@link assignedBit}. */
+/** Adds the mark to a subscription's options byte. An older release ignores it, like {@link assignedBit}. */
 export function withReplayMark(options: number, mark: ReplayMark): number {
   return mark === "finished" ? options : options | unfinishedBit;
 }
@@ -152,6 +152,6 @@ export function withoutMarks(options: number): number {
 
 /**
  * Begins the records of a replay's position, which are stored as subscriptions. No valid filter begins like this, so no
- * client can change these records, and a release that does not know them skips them. Exports omit them.
+ * client can change these records, and a release that does not know them skips them.
  */
 export const replayRecordPrefix = "#replay";
