@@ -225,12 +225,12 @@ export class RuleAuthorizer implements Authorizer {
   }
 
   hasRules(): boolean {
-    return this.#source.rules.size > 0 || this.#source.fallback === "deny" || this.#byListener.size > 0;
+    return !this.#open || this.#byListener.size > 0;
   }
 
   formerMaySubscribe(client: FormerClient, target: FilterTarget, which: "forbid" | "all"): Decision {
     const ofListener = this.#byListener.get(client.listener);
-    const source = which === "all" && ofListener === undefined ? this.#source : this.#forbiddingSource;
+    const source = which === "all" && ofListener === undefined && !this.#open ? this.#source : this.#forbiddingSource;
     const subject = { ...client, address: "", allowsSlash: this.#allowsSlash };
     const applies = ({ effect, who }: Rule): boolean =>
       (effect === "allow" || who.addresses === null) && concerns({ ...who, addresses: null }, subject);

@@ -320,3 +320,13 @@ scenario("an offline session whose login brings rights is reported only for a fo
   while ((await deniedFilters(site)).length === 0) await pollInterval();
   assert.deepEqual(await deniedFilters(site), ["forbidden"]);
 });
+
+scenario("a broker without access rules reports no offline session after a restart", async () => {
+  await using site = new ClosedSite();
+  await site.open({ managed_files: false }, ["ann"]);
+  await subscribeAndLeave(site, ["a"]);
+  await site.broker.stop();
+  await site.open({ managed_files: false }, ["ann"]);
+  await (await site.logIn("ann", { clientId: "bystander" })).client.endAsync();
+  assert.deepEqual(await deniedFilters(site), []);
+});

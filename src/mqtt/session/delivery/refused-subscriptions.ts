@@ -71,9 +71,8 @@ export class RefusedSubscriptions {
   check(session: Subscribed, former: FormerRights | null = null): void {
     if (session.permissions === null && former === null) return;
     this.#checked.delete(session);
-    if (session.permissions?.isExternal === true) return;
-    const checked = this.#evaluate(session, former);
-    if (checked.refused.length > 0) this.#checked.set(session, checked);
+    // The result is not kept, because one rule can deny a whole fleet.
+    if (session.permissions?.isExternal !== true) this.#evaluate(session, former);
   }
 
   /** Call when the rights deny a message, or with null, a stream or queue. */
