@@ -102,5 +102,13 @@ for (const kind of kinds) {
       await pool.publish(["s/alarm"]);
       assert.ok((await rest(pool)).includes("s/alarm"));
     });
+
+    it("leaves room for live messages through a move", async () => {
+      await using pool = await Pool.start(kind, small);
+      await pool.leave(await subscribed(pool, 1));
+      await pool.leave(await pool.connect("reader", 1, slow));
+      await pool.publish(jobs(5, "s/alarm"));
+      assert.deepEqual(pool.dropped, {});
+    });
   });
 }

@@ -53,9 +53,9 @@ export class OfflinePendingRetained {
     return pending;
   }
 
-  /** Queues as much as fits before a handoff, for which the session's client is waiting. */
+  /** Queues the rest before a handoff, for which the client is waiting. Half of the queue stays for live messages. */
   finish(session: Session): void {
-    this.#run(session, Math.min(messagesAtOnce, session.room), () => true);
+    this.#run(session, Math.min(messagesAtOnce, session.room), () => !isHalfFull(session));
     this.#replays.delete(session);
   }
 
