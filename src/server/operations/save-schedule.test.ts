@@ -40,3 +40,13 @@ test("a loss during a failure of the store is stored after the failure", () => {
     [100],
   );
 });
+
+test("a new entry does not wait for the pending count of another entry", () => {
+  const clock = new ManualClock();
+  let writes = 0;
+  const schedule = new SaveSchedule(clock, () => ++writes > 0);
+  schedule.onLoss("further");
+  schedule.onLoss("first");
+  clock.advance(500);
+  assert.equal(writes, 1);
+});
