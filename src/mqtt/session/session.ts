@@ -173,7 +173,9 @@ export class Session extends Mailbox implements Receiver {
     if (durable === null || !this.isDormant) return false;
     const context = this.context;
     const key = newestValueKey(this, publication, subscription);
-    const fits = exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null;
+    const fits =
+      exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null &&
+      !context.replays.lacksMemoryFor(this, publication, subscription);
     if (!fits || key !== null || !publication.durable || prefersSendQueue(this)) {
       const evicts = !fits && key === null && context.overflow.evicts(publication);
       if (this.#mayWake && !(evicts && !prefersSendQueue(this) && context.sweeps.defersTrim())) return false;
@@ -369,6 +371,7 @@ export class Session extends Mailbox implements Receiver {
   /** Releases the state of an ended session, in case references to the session remain. */
   clear(): void {
     this.context.filling.forget(this);
+    this.context.replays.forget(this);
     this.durable?.leave();
     this.durable = null;
     this.#received = null;

@@ -39,6 +39,8 @@ export const heapCost = {
   message: 600,
   /** A retained message as a string, without its characters. */
   packedRetained: 60,
+  /** A topic that a replay of retained messages omits, without its characters. */
+  skippedTopic: 60,
   /** The largest message in flight that has no buffer. */
   packedMessage: 2400,
 } as const;

@@ -13,12 +13,12 @@ const messagesPerStep = 2048;
 
 /** Starts the replay for a SUBSCRIBE. */
 export function beginReplay(connection: Connection, session: Session, subscription: Subscription): void {
-  const isLasting = subscription.qos === 2 && (session.persistent || session.outlivesConnection);
   // The buffered messages are older than the SUBSCRIBE, so they must not count for the new position.
   connection.live?.flush(session);
   const { context } = connection;
-  const hasWalk = isLasting && context.dependencies.retained.mayReplayQos2;
-  const qos2 = hasWalk ? session.context.replays.begin(session, subscription) : isLasting ? "omitted" : "included";
+  const isQos2 = subscription.qos === 2;
+  const hasWalk = isQos2 && context.dependencies.retained.mayReplayQos2;
+  const qos2 = hasWalk ? session.context.replays.begin(session, subscription) : isQos2 ? "omitted" : "included";
   addPendingRetained(connection, new PendingRetained(subscription, context, qos2));
 }
 

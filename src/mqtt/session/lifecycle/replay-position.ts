@@ -1,3 +1,4 @@
+import { heapCost } from "../../../foundation/base/mod.ts";
 import { isStoredTopicName, type TopicFilter, type TopicName } from "../../../foundation/protocol/mod.ts";
 import { replayRecordPrefix, type RetainedStore, topicPrecedes } from "../../../storage/store/mod.ts";
 import type { Mailbox } from "../queue/mailbox.ts";
@@ -32,6 +33,8 @@ export class ReplayPosition {
   /** The record of the position in the store; null if the store has no records of this replay. */
   #recorded: string | null = null;
   #hasEnded = false;
+  /** What the memory ledger holds for {@link #skipped}; null after {@link release}. */
+  #chargedBytes: number | null = 0;
 
   constructor(mailbox: Mailbox, filter: TopicFilter, onEnd: () => void) {
     this.#mailbox = mailbox;
@@ -51,7 +54,7 @@ export class ReplayPosition {
   /** Takes one of the {@link records} of an earlier process or another shard. */
   restore([kind, , topic]: ReplayRecord): void {
     if (kind === "after") this.after = topic === "" ? null : topic;
-    else if (topic !== "") this.#skipped.add(topic);
+    else if (topic !== "" && !this.#skipped.has(topic)) this.#add(topic);
     this.#recorded = this.#textOf("after", this.after ?? "");
   }
 
@@ -61,10 +64,15 @@ export class ReplayPosition {
     return !this.#unskip(topic);
   }
 
+  /** Returns true if the walk has neither passed nor skipped the topic. */
+  awaits(topic: TopicName): boolean {
+    return !this.#skipped.has(topic) && (this.after === null || topicPrecedes(this.after, topic));
+  }
+
   /** Makes the replay omit a topic. Returns false if the replay would not have sent its message anyway. */
   skip(topic: TopicName): boolean {
-    if (this.#skipped.has(topic) || (this.after !== null && !topicPrecedes(this.after, topic))) return false;
-    this.#skipped.add(topic);
+    if (!this.awaits(topic)) return false;
+    this.#add(topic);
     if (this.isRecorded) this.#put(this.#textOf("skip", topic));
     return true;
   }
@@ -96,11 +104,30 @@ export class ReplayPosition {
     if (this.#recorded !== null) for (const record of [this.#recorded, ...this.#skipRecords()]) this.#delete(record);
     this.#recorded = null;
     this.#hasEnded = true;
+    this.release();
     this.#onEnd();
+  }
+
+  /** Returns the memory to the ledger, and leaves the records in the store. */
+  release(): void {
+    this.#charge(-(this.#chargedBytes ?? 0));
+    this.#chargedBytes = null;
+  }
+
+  #charge(bytes: number): void {
+    if (this.#chargedBytes === null) return;
+    this.#chargedBytes += bytes;
+    this.#mailbox.context.statistics.memory.charge(bytes);
+  }
+
+  #add(topic: TopicName): void {
+    this.#skipped.add(topic);
+    this.#charge(heapCost.skippedTopic + topic.length);
   }
 
   #unskip(topic: TopicName): boolean {
     const wasSkipped = this.#skipped.delete(topic);
+    if (wasSkipped) this.#charge(-heapCost.skippedTopic - topic.length);
     if (wasSkipped && this.isRecorded) this.#delete(this.#textOf("skip", topic));
     return wasSkipped;
   }

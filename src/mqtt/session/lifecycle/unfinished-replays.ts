@@ -1,5 +1,6 @@
 // A client that trusts Session Present never subscribes again. Its session therefore knows which subscriptions have
 // not had all their retained messages, also after a crash or a move to another shard.
+import { MemoryUse } from "../../../foundation/base/mod.ts";
 import { type TopicFilter, topicMatches } from "../../../foundation/protocol/mod.ts";
 import type { Publication, ReplayMark, RetainedStore } from "../../../storage/store/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
@@ -104,12 +105,38 @@ export class UnfinishedReplays {
   }
 
   /** Call when a session has accepted a message that was published at QoS 2. No replay then sends it again. */
-  noteLive(mailbox: Mailbox, publication: Publication, { group }: Subscription): void {
-    if (!publication.retain || group !== null || mailbox === this.#receiver) return;
-    const positions = this.#positions.get(mailbox);
+  noteLive(mailbox: Mailbox, publication: Publication, subscription: Subscription): void {
+    const positions = this.#positionsFor(mailbox, publication, subscription);
     if (positions === undefined) return;
     const topic = publication.accessTopic;
     for (const position of positions.values())
       if (topicMatches(position.filter, topic) && position.skip(topic)) position.prune(this.#retained);
+  }
+
+  /**
+   * Returns true if {@link noteLive} would need memory that the budget lacks. If the queue drops the message for that
+   * reason, the replay still sends the topic's newest value.
+   */
+  lacksMemoryFor(mailbox: Mailbox, publication: Publication, subscription: Subscription): boolean {
+    const positions = publication.qos === 2 ? this.#positionsFor(mailbox, publication, subscription) : undefined;
+    if (positions === undefined || mailbox.context.statistics.memory.hasRoom(MemoryUse.window)) return false;
+    const topic = publication.accessTopic;
+    for (const position of positions.values())
+      if (topicMatches(position.filter, topic) && position.awaits(topic)) return true;
+    return false;
+  }
+
+  #positionsFor(
+    mailbox: Mailbox,
+    { retain }: Publication,
+    { group }: Subscription,
+  ): Map<TopicFilter, ReplayPosition> | undefined {
+    return retain && group === null && mailbox !== this.#receiver ? this.#positions.get(mailbox) : undefined;
+  }
+
+  /** Call when a session ends or leaves this shard. */
+  forget(session: Session): void {
+    const positions = this.#positions.get(session);
+    if (positions !== undefined) for (const position of positions.values()) position.release();
   }
 }

@@ -75,10 +75,15 @@ function hasStoreShare(mailbox: Mailbox): boolean {
  */
 export function admit(mailbox: Mailbox, queue: Queue, offer: Offer, key: string | null): QueueAdmission {
   const { publication, subscription } = offer;
+  const { context } = mailbox;
+  // Neither a sweep nor an eviction frees that memory.
+  if (context.replays.lacksMemoryFor(mailbox, publication, subscription))
+    return context.overflow.refuses(publication) && context.statistics.memory.hasRoom(MemoryUse.accepted)
+      ? "overdraft"
+      : "memory";
   const bytes = publication.queuedBytes(subscription.identifiers);
   const first = limitFor(mailbox, queue, bytes, key);
   if (first === null) return "fits";
-  const { context } = mailbox;
   const isDormant = !("policies" in queue);
   const mayReplace = isDormant && key !== null;
   const mayShrink = mayReplace || queue.reclaim();
