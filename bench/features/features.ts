@@ -10,11 +10,12 @@ import { embeddedJobs } from "./embedded-jobs.ts";
 import { mqttJobs } from "./mqtt-jobs.ts";
 import { type FeatureJob, Site } from "./site.ts";
 
-const usage = `node bench/features/features.ts [--sizes 200,20000] [--repeat 1] [--akasa akasa@FOLDER]
+const usage = `node bench/features/features.ts [--sizes 200,20000] [--repeat 1] [--akasa akasa@FOLDER] [--only REGEX]
 
   Runs jobs through MQTT, the HTTP API, the dashboard, the command line and an embedded broker. A size is a
   number of messages, and a multiple of 100. Prints the medians of the elapsed time, and of the broker's CPU time and
   written bytes. mosquitto runs the jobs that it supports, in alternating runs. Run npm run build first.
+  --only selects jobs by their printed names. Some jobs need the data of an earlier job.
 `;
 
 const { values } = parseArgs({
@@ -22,6 +23,7 @@ const { values } = parseArgs({
     sizes: { type: "string", default: "200,20000" },
     repeat: { type: "string", default: "1" },
     akasa: { type: "string", default: "akasa" },
+    only: { type: "string", default: "" },
     help: { type: "boolean", default: false },
   },
 });
@@ -64,7 +66,7 @@ async function measure(): Promise<void> {
     ...through("cli", cliJobs),
     ...through("dashboard", dashboardJobs(browser)),
     ...through("embedded", embeddedJobs()),
-  ];
+  ].filter(({ name }) => new RegExp(values.only).test(name));
   const [akasa, mosquitto] = [findPeer(values.akasa), findPeer("mosquitto")];
   if (akasa === undefined || mosquitto === undefined) throw new Error(`--akasa: unknown peer ${values.akasa}`);
   for (const size of values.sizes.split(",").map(Number)) {
