@@ -84,3 +84,24 @@ scenario("no window and no watched key of a deleted tenant becomes a dead letter
   for (const flow of Object.keys(flows))
     await eventually(async () => assert.deepEqual(await lettersOf(site.admin, flow), []));
 });
+
+for (const [name, quotas, letters, dropped] of [
+  ["by default, a tenant's evictions leave its rejected messages their room", {}, 1, 0],
+  ["a rejected message counts as dropped if evictions fill a quota of dead letters", { max_dead_letters: 5 }, 0, 1],
+] as const) {
+  scenario(name, async () => {
+    const main = flowWith({ window: { length: 3, max_bytes: 10_000, value: "payload.n" } });
+    await using site = await tenantSite({ main }, [], { shards: 1, tenant_defaults: quotas })();
+    const device = await site.connect("acme");
+    const droppedSoFar = async (): Promise<number> => {
+      await emptyQueues(site.admin);
+      return (await site.admin.broker.call("flows", null))[0]?.dropped ?? assert.fail();
+    };
+    for (let key = 0; key < 100; key++) await device.publishAcked(`in/${key}`, '{"n":1}');
+    const before = await droppedSoFar();
+    await device.publishAcked("in/a", "broken");
+    assert.equal((await droppedSoFar()) - before, dropped);
+    assert.equal((await lettersOf(site.admin)).filter((letter) => letter === "acmebroken").length, letters);
+    await device.disconnect();
+  });
+}

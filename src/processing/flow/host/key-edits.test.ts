@@ -1,6 +1,6 @@
 // An edit of the steps before a time window replaces no row, whatever it does to the keys.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
@@ -133,6 +133,94 @@ describe("an edit that keeps the keys", () => {
     await send(setup, "d", 6);
     assert.equal(await setup.flow.retryDeadLetters(9), 1);
     assert.deepEqual(await outcomeOf(setup), ["1,3 2,5 4 6", 0]);
+  });
+});
+
+describe("a changed model", () => {
+  const models = join(import.meta.dirname, "../../../../test/fixtures/models");
+  const scored = (device: string): StepDefinition => select(device, { score: "output[0]" });
+  const [moved, kept] = [["1,2", 2] as const, ["1,2,3 4", 0] as const];
+  for (const [name, key, later, next, expected] of [
+    ["replaces no row if the key is its output", "output[0]", [], "square", moved],
+    ["replaces no row if a select passes its output on", "device", [scored("output[0]")], "square", moved],
+    ["replaces no row through a module", "payload.device", [scored("output[0]"), moduleWith("{}")], "square", moved],
+    ["refuses nothing if the key is in the payload", "payload.device", [], "square", kept],
+    ["refuses nothing if the key is another field", "device", [scored("payload.device")], "square", kept],
+    ["refuses nothing if its contents are equal", "output[0]", [], "double", kept],
+  ] as const) {
+    for (const how of ["reload", "restart"]) {
+      it(`${name}, after a ${how}`, async () => {
+        const model = join(temporaryFolder("key-edits"), "model.onnx");
+        copyFileSync(join(models, "double.onnx"), model);
+        const steps = stepsWith(key, { model, input: "[double(payload.device), 0.0]" }, ...later);
+        await using setup = new WindowedFlow(steps);
+        using _ = { [Symbol.dispose]: () => setup.steps.close() };
+        await send(setup, "3", 1, 2);
+        copyFileSync(join(models, `${next}.onnx`), model);
+        if (how === "reload") await setup.steps.reload();
+        else {
+          setup.steps.close();
+          setup.edit(steps);
+        }
+        await send(setup, "5", 4);
+        await send(setup, "3", 3);
+        assert.deepEqual(await outcomeOf(setup), expected);
+      });
+    }
+  }
+});
+
+describe("keys that differ only in their spelling", () => {
+  const steps = stepsWith("payload.device");
+  const sendAs = (setup: WindowedFlow, ...devices: readonly unknown[]): Promise<void> =>
+    setup.send(devices.map((device) => ({ device, time: 1 })));
+
+  for (const [one, other] of [
+    [7, "7"],
+    ["7.5", 7.5],
+    [true, "true"],
+    [
+      [7, "8"],
+      ["7", 8],
+    ],
+    [
+      { a: 1, b: 2 },
+      { b: 2, a: "1" },
+    ],
+  ]) {
+    it(`share a window with the first spelling, also after a restart: ${JSON.stringify([one, other])}`, async () => {
+      await using setup = new WindowedFlow(steps, "[key, window]");
+      await sendAs(setup, one, other);
+      setup.edit(steps, "[key, window]");
+      await sendAs(setup, other, one);
+      await setup.wait(70);
+      assert.deepEqual(setup.results, [[one, [1, 1, 1, 1]]]);
+    });
+  }
+
+  it("share a window, however many spellings there are", async () => {
+    await using setup = new WindowedFlow(steps, "size(window)");
+    const spellings = Array.from({ length: 16 }, (_, bits) => [1, 2, 4, 8].map((bit) => (bits & bit ? bit : `${bit}`)));
+    for (const period of spellings.keys()) {
+      const rotated = [...spellings.slice(period), ...spellings.slice(0, period)];
+      await setup.send(rotated.map((device) => ({ device, time: 60 * period })));
+    }
+    await setup.wait(70);
+    assert.deepEqual(setup.results, Array(16).fill(16));
+  });
+
+  it("do not include keys with different texts", async () => {
+    await using setup = new WindowedFlow(steps);
+    await sendAs(setup, 7, "07", "7.0", "a", "A", null, "null");
+    await setup.wait(70);
+    assert.equal(setup.results.length, 7);
+  });
+
+  it("keep their own windows for a sink that appends", async () => {
+    await using setup = new WindowedFlow(steps, "key", { replacesRows: false });
+    await sendAs(setup, 7, "7");
+    await setup.wait(70);
+    assert.deepEqual(setup.results, [7, "7"]);
   });
 });
 

@@ -23,8 +23,8 @@ export interface ModuleHandOver {
 export interface ModulePlace {
   /** See `ModuleHost.name`. */
   readonly name: string;
-  /** A digest of the module's options, and of the earlier steps. */
-  readonly origin: string;
+  /** Returns the version of the module's options, and of the earlier steps with their files. */
+  readonly origin: () => string;
 }
 
 /** The outcome of one call. `abandoned`: an operator has resumed the flow while the call was pending. */
@@ -37,9 +37,9 @@ type Call =
 export class ModuleHost {
   /** The module kind and its ordinal among steps of that kind. */
   readonly name: string;
-  readonly #origin: string;
-  /** The latest code of the module, and its digest in a lineage. */
-  #latest = { code: "", digest: "" };
+  readonly #origin: () => string;
+  /** The latest origin and code of the module, and its digest in a lineage. */
+  #latest = { version: "", digest: "" };
   readonly #definition: StepDefinition;
   readonly #dependencies: ModuleDependencies | null;
   /** The module's initial state. It is handed on unchanged if the module is never loaded. */
@@ -159,7 +159,8 @@ export class ModuleHost {
   }
 
   #digestOf({ digest: code }: StepModule): string {
-    if (code !== this.#latest.code) this.#latest = { code, digest: digestOf(this.#origin + code) };
+    const version = this.#origin() + code;
+    if (version !== this.#latest.version) this.#latest = { version, digest: digestOf(version) };
     return this.#latest.digest;
   }
 

@@ -16,6 +16,7 @@ import type {
   WindowDefinition,
 } from "../definition/flow-definition.ts";
 import type { RunningTotals } from "../windows/running-totals.ts";
+import { digestOf } from "../windows/recent-ids.ts";
 import { SilenceStep, silenceVariables } from "../windows/silence-step.ts";
 import { WindowStep } from "../windows/window-step.ts";
 import { WindowTable } from "../windows/window-table.ts";
@@ -114,7 +115,8 @@ export class StepCompiler {
     }
     const compiled = this.#stepOf(step, earlier);
     const fields = !Array.isArray(compiled) && compiled.kind === "select" ? compiled.fields : null;
-    this.#origins = this.#origins.after(step, this.#names, fields);
+    const file = "model" in compiled ? compiled.model : "decode" in compiled ? compiled.decode : null;
+    this.#origins = this.#origins.after(step, this.#names, fields, file);
     return compiled;
   }
 
@@ -172,7 +174,7 @@ export class StepCompiler {
 
   #windowStep(place: string, definition: WindowDefinition): Step | Step[] {
     const [scope, origins] = [this.#expressions, this.#origins];
-    const { steps: digest } = origins.after({ window: definition }, [], null);
+    const version = origins.versionOf({ window: definition });
     const isLast = (): boolean => this.#lastTimeWindow?.step === window;
     const window: WindowStep = new WindowStep(definition, {
       table: this.windows,
@@ -186,7 +188,7 @@ export class StepCompiler {
         // A further time window takes the result of another key as another reading.
         isInRowKey: () => !isLast() || this.#isKeyInRowKey,
       },
-      lineageOf: ({ source }) => (isLast() ? undefined : lineageAfter(source.checkpoint?.lineage, digest)),
+      lineageOf: ({ source }) => (isLast() ? undefined : lineageAfter(source.checkpoint?.lineage, digestOf(version()))),
       replacesRows: () => this.#replacesRows,
       located: (run) => located(place, run),
     });
@@ -253,9 +255,8 @@ export class StepCompiler {
     const number = (this.#modules.get(kind) ?? 0) + 1;
     this.#modules.set(kind, number);
     const name = `${kind} ${number}`;
-    const { steps: origin } = this.#origins.after(step, [], null);
     const module = new ModuleHost(
-      { name, origin },
+      { name, origin: this.#origins.versionOf(step) },
       step,
       dependenciesOf(this.#options, index),
       this.#options?.states[name],

@@ -7,8 +7,9 @@
 import { withSummary } from "../../../foundation/base/mod.ts";
 import { tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { Expression } from "../../rules/mod.ts";
-import { hasChangedTopic, isSameLineage } from "../steps/lineage.ts";
+import { type FileStep, hasChangedTopic, isSameLineage, withFiles } from "../steps/lineage.ts";
 import { BegunPeriods } from "./begun-periods.ts";
+import { KeySpellings } from "./key-spellings.ts";
 import type { Periods } from "./periods.ts";
 import { digestOf } from "./recent-ids.ts";
 import type { TimeWindows } from "./time-windows.ts";
@@ -30,6 +31,8 @@ export interface KeyOrigin {
   readonly digest: string;
   /** False if only a module that changes the topic can change the value. */
   readonly readsContent: boolean;
+  /** The steps whose files can change the value while the flow runs. */
+  readonly files: readonly FileStep[];
 }
 
 /** The steps around a window, as far as they concern its keys. */
@@ -66,11 +69,13 @@ export class KeyVersions {
   readonly #step: StepWindows<LastReadings>;
   readonly #windows: TimeWindows;
   readonly #key: Expression;
+  readonly #origin: KeyOrigin;
   readonly #context: KeyContext;
   readonly #begun: BegunPeriods;
+  readonly #spellings: KeySpellings;
   /** By the `number` of their windows. */
   readonly #versions = new Map<number, Version>();
-  /** The versions of the current expression, by lineage. */
+  /** The versions of the current expression, by lineage and files. */
   readonly #current = new Map<string, number>();
   #isOpen = false;
 
@@ -79,7 +84,9 @@ export class KeyVersions {
     this.#step = table.addRecords("keys", { bytesMax: 0 }, { create: () => new LastReadings(1) });
     this.#windows = windows;
     this.#key = key;
+    this.#origin = context.originOf(key);
     this.#context = context;
+    this.#spellings = new KeySpellings(windows);
     this.#begun = new BegunPeriods([windows.forgotten.step, windows.step]);
   }
 
@@ -98,11 +105,12 @@ export class KeyVersions {
 
   /** Returns the version of the keys that the current expression gives the messages of a lineage. */
   currentFor(lineage: string): number {
-    const known = this.#current.get(lineage);
+    const name = withFiles(lineage, this.#origin.files);
+    const known = this.#current.get(name);
     if (known !== undefined) return known;
-    const text = `${this.#key.text}${originMark}${this.#context.originOf(this.#key).digest} ${lineage}`;
+    const text = `${this.#key.text}${originMark}${currentDigestOf(this.#origin)} ${lineage}`;
     if (!this.#step.windows.has(text)) this.#add(this.#table.put(this.#step, { key: text, at: 0 }, []));
-    this.#current.set(lineage, numberOf(text));
+    this.#current.set(name, numberOf(text));
     return numberOf(text);
   }
 
@@ -110,12 +118,13 @@ export class KeyVersions {
    * Returns the key of a reading's window, and the version of that key, for a sink that replaces rows.
    * @throws TypeError if a window of the reading's key might replace the row of an earlier key
    */
-  place({ key, time, lineage, keyOf }: KeyedReading): Pick<Window, "key" | "number"> {
+  place({ key: given, time, lineage, keyOf }: KeyedReading): Pick<Window, "key" | "number"> {
+    const key = this.#spellings.choose(given, time);
     const own = { key, number: this.currentFor(lineage) };
     if (this.#versions.size === 1 || this.#windows.withPeriod(key, time)?.number === own.number) return own;
     const period = this.#windows.periodAround(time);
     const lost = this.#lostFor(lineage);
-    const placed = this.#findEarlier(lost, (earlier) => this.#windows.withPeriod(keyOf(earlier), time)) ?? own;
+    const placed = this.#findEarlier(lost, (earlier) => this.#spellings.withPeriod(keyOf(earlier), time)) ?? own;
     const record = this.#windows.recordOf(placed.key);
     // A key that the old steps have given too has not changed.
     const isNew = record === undefined || !(lost.has(record.number) || record.content.overlaps(period));
@@ -132,13 +141,14 @@ export class KeyVersions {
     const lost = new Set<number>();
     for (const [number, version] of this.#versions) {
       const origin = version.key?.origin;
-      if (origin !== undefined && version.stored === null) {
-        version.stored = { digest: origin.digest, lineage };
-        this.#table.change(version.entry, [`${origin.digest} ${lineage}`]);
+      const current = origin && currentDigestOf(origin);
+      if (current !== undefined && version.stored === null) {
+        version.stored = { digest: current, lineage };
+        this.#table.change(version.entry, [`${current} ${lineage}`]);
       }
       const { digest, lineage: earlier = "" } = version.stored ?? {};
       const dependsOnLineage = origin?.readsContent === true || hasChangedTopic(earlier + lineage);
-      if (origin === undefined || origin.digest !== digest || (dependsOnLineage && !isSameLineage(earlier, lineage)))
+      if (current === undefined || current !== digest || (dependsOnLineage && !isSameLineage(earlier, lineage)))
         lost.add(number);
     }
     return lost;
@@ -176,6 +186,10 @@ export class KeyVersions {
       return null;
     }
   }
+}
+
+function currentDigestOf({ digest, files }: KeyOrigin): string {
+  return withFiles(digest, files);
 }
 
 /** A digest, unlike an ordinal, is the same in the flow that a move gives the windows to. */
