@@ -412,13 +412,13 @@ export class HookRunner {
   /**
    * Notifies the observers of a point.
    * @param message the message in the event, if any
-   * @param running collects the asynchronous calls, which never reject
+   * @param running collects the calls that have failed or are asynchronous. Each resolves to true if it succeeds.
    */
   observe<Name extends ObservingPoint>(
     point: HookPoint<Name>,
     event: EventOf<Name>,
     message: HookMessage | null = null,
-    running: Promise<void>[] | null = null,
+    running: Promise<boolean>[] | null = null,
   ): void {
     this.#observing++;
     let kept = false;
@@ -432,6 +432,7 @@ export class HookRunner {
         running?.push(watched);
       } catch (error) {
         this.report(point.name, call.module, error);
+        running?.push(Promise.resolve(false));
       }
     }
     this.#observing--;
@@ -548,12 +549,14 @@ export class HookRunner {
     return verdict instanceof Object && "rest" in verdict ? verdict.rest : verdict;
   }
 
-  async #watch(point: HookPoint<ObservingPoint>, module: string, result: Promise<unknown>): Promise<void> {
+  async #watch(point: HookPoint<ObservingPoint>, module: string, result: Promise<unknown>): Promise<boolean> {
     point.generation.enter();
     try {
       await result;
+      return true;
     } catch (error) {
       this.report(point.name, module, error);
+      return false;
     } finally {
       point.generation.leave();
     }

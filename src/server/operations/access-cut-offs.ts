@@ -51,7 +51,7 @@ export async function findCutOffs(shard: OperationShard, { text }: { readonly te
       const addressed = streams && (consumers?.resolveAddress(streams, tenant, filter) ?? null);
       // The client needs no right to a subscription that the broker has made, unless it names a stream or queue.
       const name = filterText({ filter, shareName: group?.shareName ?? null });
-      const isExempt = addressed === null && (isAssigned || origins.has(name));
+      const isExempt = addressed === null && (isAssigned || origins.get(name) === "login");
       const questions = questionsOf(filter, addressed).filter(({ action }) => !isExempt || action !== "subscribe");
       if (isReservation(filter) || !questions.some(isLost) || ++total > itemsMax) continue;
       items.push({ clientId, ...(tenant === undefined ? {} : { tenant }), userName: identity.userName, filter });

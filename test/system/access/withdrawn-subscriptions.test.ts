@@ -1,12 +1,8 @@
 // The subscriptions that a user keeps when it resumes its own session after a change of its rights.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { join } from "node:path";
-import { encodeLastConnection, unknownConnection } from "../../../src/storage/store/mod.ts";
 import { type Reply, startHttpServer } from "../../kit/http-server.ts";
 import type { ConfigOverrides } from "../../kit/mod.ts";
 import { pollInterval } from "../../kit/poll-interval.ts";
-import { akasaMain } from "../../kit/akasa-main.ts";
 import type { MqttJs } from "../kit/mqttjs-client.ts";
 import { scenario } from "../kit/scenario.ts";
 import { ClosedSite, persistent } from "./closed-site.ts";
@@ -242,19 +238,6 @@ const newSessionsOnly = `{
   },
 }`;
 
-/** Stores the session `c`, with a subscription to `old`. */
-async function importSession(site: ClosedSite, lastConnection: string): Promise<void> {
-  const times = { expirySeconds: 3600, offlineSince: Date.now(), sentTo: 0, receiveMaximum: 0 };
-  const lines = [
-    { kind: "akasa-export", version: 1 },
-    { kind: "session", clientId: "c", ...times, lastConnection },
-    { kind: "subscription", clientId: "c", filter: "old", options: 1, identifier: 0 },
-    { kind: "end" },
-  ];
-  const input = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
-  execFileSync(process.execPath, [akasaMain, "import", join(site.folder, "data")], { input, stdio: "pipe" });
-}
-
 async function deniedFilters(site: ClosedSite): Promise<string[]> {
   const { items } = await site.broker.call("losses", {});
   return items.flatMap(({ samples }) => samples.map(({ topic }) => topic));
@@ -282,22 +265,6 @@ for (const shards of [1, 2]) {
     assert.deepEqual(await deniedFilters(site), ["own"]);
   });
 }
-
-scenario("a subscription of unknown origin is neither removed nor reported while a hook may have made it", async () => {
-  await using site = new ClosedSite();
-  const open = (rules: string): Promise<void> =>
-    site.open({ acl: { file: site.write("acl", rules) } }, ["ann"], "{ afterConnect() {} }");
-  // This is the record of 0.8.0.
-  const lastConnection = encodeLastConnection({ ...unknownConnection, userName: "ann", listener: "mqtt" });
-  await importSession(site, lastConnection);
-  await open("deny subscribe #\nallow receive #\n");
-  await (await site.logIn("ann", session)).client.endAsync();
-  await site.broker.stop();
-  await open("deny subscribe #\nallow receive #\n");
-  await publish(site, "old");
-  assert.equal(await topicsOf(await site.logIn("ann", session), 1), "old");
-  assert.deepEqual(await deniedFilters(site), []);
-});
 
 scenario("an offline session is not reported for a rule that its address may decide", async () => {
   await using site = new ClosedSite();

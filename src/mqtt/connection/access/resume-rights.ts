@@ -63,7 +63,10 @@ function* findWithdrawn(
   // `askForConsent` has checked these subscriptions.
   if (needsConsent(connection) && (isForeign(session, connection) || hasInherited(session))) return nothingDenied;
   const origins = originsOf(session);
-  const own = requestsOf(session).filter(({ target, isAssigned }) => !isAssigned && !origins.has(filterText(target)));
+  // A denied subscription of unknown origin stays if the `afterConnect` hooks make it again.
+  const own = requestsOf(session).filter(
+    ({ target, isAssigned }) => !isAssigned && origins.get(filterText(target)) !== "login",
+  );
   const withdrawn: DeniedFilter[] = [];
   let hasWaited = false;
   let isOutage = false;
@@ -98,6 +101,16 @@ function* verdictOf(connection: Connection, pending: Decision | Promise<Decision
 
 function refuseForNow(reason: string): never {
   throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "temporary");
+}
+
+/** True if the rules deny a subscription of unknown origin. Whether to report it depends on who has made it. */
+export function hasDeniedUnknown({ origins, permissions }: Connection, session: Session): boolean {
+  if (origins === null || permissions === null || permissions.isExternal === true) return false;
+  return requestsOf(session).some(({ target, isAssigned }) => {
+    if (isAssigned || origins.get(filterText(target)) !== "unknown") return false;
+    const decision = permissions.maySubscribe(target);
+    return !(decision instanceof Promise) && !decision.allowed;
+  });
 }
 
 /** Removes the subscriptions whose right is withdrawn. */

@@ -64,7 +64,13 @@ import { isOvertaken, withRetries } from "../publish/temporary-refusals.ts";
 import { checkTenantWill } from "../tenants/tenant-quotas.ts";
 import { sendPacket } from "../output/send-packet.ts";
 import { inheritOrigins } from "../subscribe/login-subscriptions.ts";
-import { checkResume, dropWithdrawn, inheritedMessagesOf, nothingDenied } from "../access/resume-rights.ts";
+import {
+  checkResume,
+  dropWithdrawn,
+  hasDeniedUnknown,
+  inheritedMessagesOf,
+  nothingDenied,
+} from "../access/resume-rights.ts";
 import { InheritedMessages } from "../access/inherited-messages.ts";
 import { ProvisionalResume } from "./provisional-resume.ts";
 
@@ -407,7 +413,7 @@ function openSession(
   const mayBeMadeAgain = connection.context.dependencies.hooks.afterConnect !== null;
   if (present && foreign === null && !mayBeMadeAgain) dropWithdrawn(connection, session, denied);
   const provisional =
-    present && denied.length > 0 && mayBeMadeAgain
+    present && mayBeMadeAgain && (denied.length > 0 || hasDeniedUnknown(connection, session))
       ? new ProvisionalResume(connection, request, denied, accepted)
       : null;
   // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.

@@ -36,8 +36,8 @@ export function* changedByHooks(
 export interface ConnectHooks {
   /** The subscriptions that the broker has made for the connection so far. */
   readonly subscriptions: readonly SubscribeEntry[];
-  /** Resolves when the hooks have finished, and the changes that they have requested are made. Never rejects. */
-  readonly finished: Promise<void>;
+  /** Resolves when the hooks have finished and their requests are carried out: to false if a hook has failed. */
+  readonly finished: Promise<boolean>;
 }
 
 /** Reports an accepted connection to the checks of its will and to the `afterConnect` hooks, if there are any. */
@@ -51,14 +51,14 @@ export function notifyConnected(
   willChecks.recordSender(connection, session);
   if (hooks.afterConnect === null) return null;
   const subscriptions: SubscribeEntry[] = [];
-  const running: Promise<void>[] = [];
+  const running: Promise<boolean>[] = [];
   loginSubscriptions.set(connection, subscriptions);
   hooks.observe(hooks.afterConnect, { client: new ConnectedClient(connection), sessionPresent }, null, running);
   return { subscriptions, finished: finishHooks(connection, running) };
 }
 
-async function finishHooks(connection: Connection, running: readonly Promise<void>[]): Promise<void> {
-  await Promise.all(running);
+async function finishHooks(connection: Connection, running: readonly Promise<boolean>[]): Promise<boolean> {
+  const results = await Promise.all(running);
   // At the end of a turn, the requests of hooks precede the background work.
   await new Promise<void>((resolve) =>
     connection.context.dependencies.loop.workLater(() => {
@@ -67,6 +67,7 @@ async function finishHooks(connection: Connection, running: readonly Promise<voi
     }),
   );
   connection.context.loginSubscriptions.delete(connection);
+  return !results.includes(false);
 }
 
 /** Reports the end of an accepted connection to flows and to the `disconnected` hooks. */

@@ -1,7 +1,8 @@
 // `afterConnect` hooks may subscribe a client to filters that the client itself may not use, and these filters may
 // depend on its user. A session with such subscriptions is therefore resumed provisionally: CONNACK and all deliveries
 // wait for the hooks, and the session is kept only if they make each denied subscription again. The same user
-// loses only the subscriptions that they do not make.
+// loses only the subscriptions that they do not make. Because the hooks see a new session, they also reveal which
+// subscriptions of unknown origin are theirs.
 import { timedOut, within } from "../../../foundation/base/mod.ts";
 import { clientFields, type ConnackPacket, PacketType } from "../../../foundation/protocol/mod.ts";
 import { encodeLastConnection } from "../../../storage/store/mod.ts";
@@ -14,6 +15,7 @@ import { sendPacket } from "../output/send-packet.ts";
 import { Hold } from "../state.ts";
 import { unsubscribe } from "../subscribe/handle-unsubscribe.ts";
 import { resumeReplays } from "../subscribe/lasting-replays.ts";
+import { settleOrigins } from "../subscribe/login-subscriptions.ts";
 import { subscribe } from "../subscribe/subscribe.ts";
 import type { ConnectHooks } from "./hooked-connect.ts";
 
@@ -57,10 +59,14 @@ export class ProvisionalResume {
   async decideAfter(hooks: ConnectHooks, session: Session): Promise<void> {
     const connection = this.#connection;
     const { loop, journal } = connection.context.dependencies;
-    await this.#awaitHooks(hooks, session);
+    const haveSucceeded = await this.#awaitHooks(hooks, session);
     if (connection.session !== session) return;
     loop.wake();
     guarded(connection, () => {
+      // A `sessionCreated` hook may make subscriptions too, and is not called again.
+      const { modules } = connection.context.dependencies.hooks;
+      if (haveSucceeded && journal.canCommit && modules.every((each) => each.hooks.sessionCreated === undefined))
+        settleOrigins(connection);
       const all = this.#missing(hooks);
       const missing = all.find(({ withdrawal }) => withdrawal === undefined);
       this.#isKept = missing === undefined;
@@ -77,18 +83,30 @@ export class ProvisionalResume {
     return this.#denied.filter(({ filter }) => !made.has(filter));
   }
 
-  /** A slow hook may still make a missing subscription, so only its end can decide against the session. */
-  async #awaitHooks(hooks: ConnectHooks, session: Session): Promise<void> {
+  /**
+   * A slow hook may still make a missing subscription, so only its end can decide against the session.
+   * @returns true if all hooks have finished without an error
+   */
+  async #awaitHooks(hooks: ConnectHooks, session: Session): Promise<boolean> {
     const connection = this.#connection;
     const { loop, logger } = connection.context.dependencies;
     for (let checks = 0; (await within(loop, checkMilliseconds, hooks.finished)) === timedOut; checks++) {
-      if (connection.session !== session || this.#missing(hooks).length === 0) return;
+      if (connection.session !== session || this.#missing(hooks).length === 0) return false;
       if (checks === 0) logger.warn("CONNACK waits for a slow afterConnect hook", clientFields(connection.clientId));
     }
+    return hooks.finished;
   }
 
-  #keep(session: Session, withdrawn: readonly DeniedFilter[]): void {
+  #keep(session: Session, missing: readonly DeniedFilter[]): void {
     const connection = this.#connection;
+    const withdrawn: DeniedFilter[] = [];
+    for (const denied of missing) {
+      const { filter, withdrawal } = denied;
+      // The broker may have made a subscription whose origin is still unknown, so it is only reported.
+      if (withdrawal !== undefined && connection.origins?.get(filter) === "unknown")
+        connection.context.statistics.refusedSubscriptions.report(session, filter, withdrawal);
+      else withdrawn.push(denied);
+    }
     connection.inherited = inheritedMessagesOf(connection, session, withdrawn);
     dropWithdrawn(connection, session, withdrawn);
     connection.context.streams?.resumed(connection, session);

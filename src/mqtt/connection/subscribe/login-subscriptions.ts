@@ -37,6 +37,15 @@ export function noteOrigin(
   recordLater(connection);
 }
 
+/** Call once the hooks have made all subscriptions of a new session. The other subscriptions are the client's own. */
+export function settleOrigins(connection: Connection): void {
+  for (const [key, origin] of connection.origins ?? []) {
+    if (origin !== "unknown") continue;
+    connection.origins?.delete(key);
+    recordLater(connection);
+  }
+}
+
 /** One record covers all subscriptions of a turn. */
 function recordLater(connection: Connection): void {
   const { session, context } = connection;

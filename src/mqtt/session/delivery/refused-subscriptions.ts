@@ -93,9 +93,14 @@ export class RefusedSubscriptions {
     }
   }
 
+  /** Call for a subscription that is denied. */
+  report(session: Subscribed, filter: string, cause: LossCause): void {
+    this.#losses.open(session.tenant?.name, cause).add(session.clientId, filter, 0);
+  }
+
   /** Call when a resumed session has lost a subscription. Its client believes that the session is intact. */
   dropped(session: Subscribed, filter: string, cause: LossCause): void {
-    this.#losses.open(session.tenant?.name, cause).add(session.clientId, filter, 0);
+    this.report(session, filter, cause);
     const removed = this.#removed.get(session) ?? new Map<TopicFilter, LossCause>();
     const target = parseFilter(filter);
     if (target !== null) this.#removed.set(session, removed.set(target.filter, cause));
@@ -121,14 +126,17 @@ export class RefusedSubscriptions {
       const kind = address.exec(filter)?.[1];
       const isWorker = kind === "queue" || (kind === "stream" && group !== null);
       const target = { filter, shareName: group?.shareName ?? null };
+      const origin = origins.get(filterText(target));
+      // An offline session is sent nothing until its resume has examined the subscriptions of unknown origin.
+      const isOfBroker = isAssigned || origin === "login" || (origin === "unknown" && session.writer === null);
       // The rules do not apply to a subscription that the broker has made, unless it names a stream or queue.
-      if (kind === undefined && (isAssigned || origins.has(filterText(target)))) continue;
+      if (kind === undefined && isOfBroker) continue;
       if (isReservation(filter) || node.filter === lostFilterOf(clientId)) continue;
       const apply = (decision: Decision | undefined): void => {
         if (decision === undefined || decision.allowed || decision.isTemporary === true) return;
         const cause = accessLossOf(isWorker ? "workerDenied" : "subscriptionDenied", decision);
         checked.refused.push({ filter: node.filter, cause });
-        this.#losses.open(session.tenant?.name, cause).add(clientId, filterText(target), 0);
+        this.report(session, filterText(target), cause);
         if (this.#reminded.size === 0) this.#remindedAt = checked.at;
         if (this.#reminded.size < remindedMax) this.#reminded.set(clientId, former);
       };
