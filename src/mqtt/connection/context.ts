@@ -119,6 +119,8 @@ export class ConnectionContext {
   readonly listeners: Map<string, ListenerContext> = new Map();
   /** Checks the stored credentials of the TLS listeners that only other shards open, by name. */
   readonly unopenedTls: Map<string, { isRevoked(mark: string, tenant: string | undefined): boolean }> = new Map();
+  /** By name, for the listeners that only other shards open and that have no access rules of their own. */
+  readonly unopenedAuthenticators: Map<string, ListenerContext["authenticator"]> = new Map();
   /** Open connections. */
   readonly connections: Set<Connection> = new Set();
   /** Connections that have not sent any data yet. */

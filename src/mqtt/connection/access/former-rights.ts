@@ -8,14 +8,15 @@ import type { ConnectionContext } from "../context.ts";
 
 /** Returns what the rules alone say about the subscriptions of an offline session; null if they may not decide. */
 export function formerRightsOf(
-  { dependencies: { authorizer, hooks }, listeners }: ConnectionContext,
+  { dependencies: { authorizer, hooks }, listeners, unopenedAuthenticators }: ConnectionContext,
   session: Session,
 ): Pick<Permissions, "maySubscribe"> | null {
   if (session.online || session.subscriptions.size === 0 || authorizer.hasRules?.() !== true) return null;
   const { userName, groups, listener } = decodeLastConnection(session.lastConnection);
   // The user of such a session is unknown.
   if (listener === null) return null;
-  const authenticator = listeners.get(listener)?.authenticator;
+  // A shard that has adopted the sessions of a failed node opens no listeners.
+  const authenticator = listeners.get(listener)?.authenticator ?? unopenedAuthenticators.get(listener);
   const client = { clientId: localName(session.clientId), tenant: session.tenant?.name, userName, groups, listener };
   const hasOnlyRules =
     authenticator !== undefined &&

@@ -113,11 +113,15 @@ export class ListenerSet {
     void this.#dependencies.shard.context.rechecks?.checkSubscriptions();
   }
 
-  /** Enables the check of stored credentials for the TLS listeners that only other shards open. */
+  /** Enables the check of stored credentials and sessions for the listeners that only other shards open. */
   async #addUnopened(config: Config): Promise<void> {
-    const { shard, acme, clock, logger } = this.#dependencies;
-    for (const { kind, name, settings } of clientListeners(config.listeners)) {
-      if (this.#entries.has(name) || (kind !== "mqtts" && kind !== "wss")) continue;
+    const { shard, authenticators, acme, clock, logger } = this.#dependencies;
+    for (const client of clientListeners(config.listeners)) {
+      const { kind, name, settings } = client;
+      if (this.#entries.has(name)) continue;
+      if (listenerRuleOptions(config, client) === null)
+        shard.context.unopenedAuthenticators.set(name, authenticators.chain(client));
+      if (kind !== "mqtts" && kind !== "wss") continue;
       const tls = { ...tlsConfigOf(settings, acme), ticketSecret: null };
       try {
         shard.context.unopenedTls.set(name, this.#unopened.use(await followTlsFiles(tls, { name, clock, logger })));
