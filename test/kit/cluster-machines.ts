@@ -248,7 +248,8 @@ export class ClusterMachines implements AsyncDisposable {
         nodes: machines.map((each) => each.node),
         node,
         etcd: ownEtcd ? [] : machines.slice(0, stores).map((each) => `http://${each.etcd}`),
-        storage_nodes: stores,
+        // The oldest releases have another name for this key.
+        ...(main === undefined || stores !== machines.length ? { storage_nodes: stores } : {}),
         lease_seconds: leaseSeconds,
         trusted_network: true,
         ...(main === undefined ? { drain_delay_seconds: 0, ...this.#options.clusterSettings } : {}),
