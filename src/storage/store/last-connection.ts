@@ -106,8 +106,19 @@ export const lostUser = "\0";
 /** Replaces a corrupt record. */
 export const lostConnection: string = encodeLastConnection({ ...unknownConnection, releasedTo: lostUser });
 
+/** One CONNECT reads the same record for the owner, the origins and the marks of its session. */
+const latest = { encoded: "", decoded: unknownConnection };
+
 /** Reads the result of {@link encodeLastConnection}. Returns {@link unknownConnection} for an empty or invalid text. */
 export function decodeLastConnection(encoded: string): LastConnection {
+  if (encoded !== latest.encoded) {
+    latest.decoded = decode(encoded);
+    latest.encoded = encoded;
+  }
+  return latest.decoded;
+}
+
+function decode(encoded: string): LastConnection {
   const fields = encoded === "" ? null : parsed(encoded);
   if (!Array.isArray(fields)) return unknownConnection;
   const text = (index: number): string | null => (typeof fields[index] === "string" ? fields[index] : null);

@@ -330,7 +330,7 @@ export class SessionRegistry {
     this.#discardLog.flush();
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
-    this.#context.tails.onTick();
+    this.#context.tails.onTick(now);
     if (now >= this.#searchAt) this.#searchQueues(now);
     this.#context.sweeps.onTick();
     // QoS 0 messages stop waiting for a commit or a read when the store fails.

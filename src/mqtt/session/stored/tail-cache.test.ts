@@ -121,3 +121,26 @@ it("a large cache that frees its chunks delivers every message whole", async () 
     assert.deepEqual(await fleet.wake(id, 1), [commands[index]]);
   assert.equal(fleet.reads.callCount(), 0);
 });
+
+/** Returns a fleet of which every 20th device has not fetched its command. */
+async function mostlyAwakeFleet() {
+  const fleet = await sleepingFleet(600);
+  const commands = fleet.devices.map((id) => `${id}/${"x".repeat(1500)}`);
+  await fleet.pool.publish(commands, { payload: Buffer.alloc(3000, "x") });
+  await Promise.all(fleet.devices.filter((_, index) => index % 20 !== 0).map((id) => fleet.wake(id, 1)));
+  return fleet;
+}
+
+it("the last devices of a waking fleet get their messages without a read from the store", async () => {
+  await using fleet = await mostlyAwakeFleet();
+  for (let second = 0; second < 4; second++) await fleet.pool.broker.advance(1);
+  assert.deepEqual([await fleet.wake("device20", 1), fleet.reads.callCount()], [["x".repeat(3000)], 0]);
+});
+
+it("a few absent devices do not pin the chunks, and lose no message", async () => {
+  await using fleet = await mostlyAwakeFleet();
+  assert.ok(fleet.context.tails.bytes > 1.75 * mebibyte);
+  for (let second = 0; second < 8; second++) await fleet.pool.broker.advance(1);
+  assert.ok(fleet.context.tails.bytes < 1.6 * mebibyte);
+  assert.deepEqual([await fleet.wake("device20", 1), fleet.reads.callCount()], [["x".repeat(3000)], 1]);
+});

@@ -47,6 +47,9 @@ const collectedBytesMax = 16 * 1024 * 1024;
 /** The cache takes at most this multiple of its messages. A few absent devices would otherwise pin every chunk. */
 const sparseFactor = 4;
 
+/** A sparse chunk stays this long after its last use, because all chunks become sparse while a fleet wakes. */
+const unusedMillisecondsMax = 5000;
+
 interface Chunk {
   readonly number: number;
   readonly bytes: Buffer;
@@ -56,6 +59,8 @@ interface Chunk {
   entries: number;
   /** The sum of their `storedBytes`. */
   liveBytes: number;
+  /** The first tick after `liveBytes` has changed, in monotonic milliseconds; Infinity before that tick. */
+  usedAt: number;
 }
 
 /** A queue that has its last messages in the cache. */
@@ -168,17 +173,20 @@ export class TailCache {
     }
   }
 
-  /** Gives up memory that other data needs. Called several times a second. */
-  onTick(): void {
+  /** Gives up memory that other data needs. Called several times a second. @param now monotonic milliseconds */
+  onTick(now: number): void {
     this.#makeRoom(0);
     for (const chunk of this.#chunks.values()) {
       if (this.bytes <= reservedBytes + sparseFactor * this.#liveBytes) return;
-      if (chunk.liveBytes * sparseFactor < chunk.bytes.length) this.#free(chunk);
+      chunk.usedAt = Math.min(chunk.usedAt, now);
+      const isSparse = chunk.liveBytes * sparseFactor < chunk.bytes.length;
+      if (isSparse && now - chunk.usedAt >= unusedMillisecondsMax) this.#free(chunk);
     }
   }
 
   #countLive(chunk: Chunk, bytes: number): void {
     chunk.liveBytes += bytes;
+    chunk.usedAt = Infinity;
     this.#liveBytes += bytes;
   }
 
@@ -192,7 +200,7 @@ export class TailCache {
     const bytes = this.#spare?.length === size ? this.#spare : Buffer.allocUnsafeSlow(size);
     if (bytes === this.#spare) this.#spare = null;
     const view = new DataView(bytes.buffer, bytes.byteOffset, size);
-    this.#open = { number: ++this.#lastNumber, bytes, view, used: 0, entries: 0, liveBytes: 0 };
+    this.#open = { number: ++this.#lastNumber, bytes, view, used: 0, entries: 0, liveBytes: 0, usedAt: Infinity };
     this.#chunks.set(this.#open.number, this.#open);
     this.#lastBody = 0;
     this.bytes += size;
