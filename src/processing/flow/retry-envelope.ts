@@ -20,8 +20,6 @@ export interface RetryPoint {
   readonly id: number | bigint;
   /** How many modules and time windows the message has passed. A retry starts after the last of them. */
   readonly modules: number;
-  /** See `Checkpoint.lineage`. */
-  readonly lineage?: string | undefined;
   /** Present for a time window that has just closed, and for a new message from a source. */
   readonly isFirstAttempt?: true | undefined;
   /** Present if the message is the result of a time window, or derives from such a result. */
@@ -41,6 +39,8 @@ export interface WindowResult {
   readonly firstId: number | bigint;
   /** The `modules` of the retry point after the window's step. */
   readonly position: number;
+  /** The key and the start of the window, and a digest of its topic. Present once the result has left the step. */
+  readonly window?: readonly [key: string, start: number, topic: string];
 }
 
 /** True if newer messages may have overtaken the message with this retry point. */
@@ -112,15 +112,15 @@ export function unwrap(
 }
 
 /**
- * `ID/MODULES`, optionally followed by `@TIME`, ` first`, ` ~POSITION:FIRST:ID`, ` #LINEAGE`, and ` PATH=ID/SIZES` for
- * each part.
+ * `ID/MODULES`, optionally followed by `@TIME`, ` first`, ` ~POSITION:FIRST:ID`, ` ^WINDOW`, and ` PATH=ID/SIZES` for
+ * each part. `WINDOW` is JSON in base64url.
  */
-function formatRetryPoint({ id, modules, time, isFirstAttempt, result, lineage, parts = [] }: RetryPoint): string {
+function formatRetryPoint({ id, modules, time, isFirstAttempt, result, parts = [] }: RetryPoint): string {
   const head = time === undefined ? `${id}/${modules}` : `${id}/${modules}@${time}`;
   return [
     isFirstAttempt ? `${head} first` : head,
     ...(result === undefined ? [] : [`~${result.position}:${result.firstId}:${result.id}`]),
-    ...(lineage === undefined ? [] : [`#${lineage}`]),
+    ...(result?.window === undefined ? [] : [`^${Buffer.from(JSON.stringify(result.window)).toString("base64url")}`]),
     ...parts.map((part) => `${part.path.join(".")}=${part.id}/${part.sizes?.join(".") ?? ""}`),
   ].join(" ");
 }
@@ -136,16 +136,21 @@ function parseRetryPoint(text: string): RetryPoint | null {
     };
   });
   const [, position, firstId = "", resultId = ""] = / ~(\d+):(\d+):(\d+)/.exec(rest) ?? [];
-  const [, lineage] = / #(\S+)/.exec(rest) ?? [];
+  const [, encoded] = / \^(\S+)/.exec(rest) ?? [];
+  const window = encoded && (JSON.parse(Buffer.from(encoded, "base64url").toString()) as WindowResult["window"]);
   return {
     id: parseId(id),
     modules: Number(modules),
     ...(time !== undefined && { time }),
     ...(rest.startsWith(" first") && { isFirstAttempt: true }),
     ...(position !== undefined && {
-      result: { id: parseId(resultId), firstId: parseId(firstId), position: Number(position) },
+      result: {
+        id: parseId(resultId),
+        firstId: parseId(firstId),
+        position: Number(position),
+        ...(window && { window }),
+      },
     }),
-    ...(lineage !== undefined && { lineage }),
     ...(parts.length > 0 && { parts }),
   };
 }

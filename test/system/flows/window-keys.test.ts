@@ -87,9 +87,9 @@ scenario(
     await send(7, 3);
     await has(
       "mixed 5,1,1 dead 0",
-      "model-key 4,1 dead 2",
+      "model-key 4,1,1 dead 1",
       "model-value 5,1,1 dead 0",
-      "schema-key 4,1 dead 2",
+      "schema-key 4,1,1 dead 1",
       "schema-value 5,1,1 dead 0",
     );
   },

@@ -105,18 +105,27 @@ scenario(
     await sendAndEdit("a", 2, flowWith([], withTotal));
     await sendAndEdit("b", 3, flowWith([], { ...withTotal, batch: { messages: 10 } }));
     await sendAndEdit("a", 4, flowWith([{ select: { time: "payload.time", device: "'site-' + payload.device" } }]));
-    await site.publish([["plant/a", { device: "a", time: 5 }]]);
+    // A key's next hour closes its first hour.
+    await site.publish([
+      ["plant/a", { device: "a", time: 5 }],
+      ["plant/a", { device: "a", time: 3701 }],
+    ]);
+    await eventually(async () => assert.equal((await sql.query("SELECT FROM hours")).length, 1));
     await site.lists("hours running", "sync paused");
-    assert.equal((await site.flows()).find(({ name }) => name === "hours")?.deadLetters, 1);
+    await site.publish([["sync", 0]]);
     site.write(flowWith([]));
     await site.kill();
+    await site.publish(["a", "b"].map((device) => [`plant/${device}`, { device, time: 3702 }]));
+    await eventually(async () =>
+      assert.equal((await site.flows()).find(({ name }) => name === "hours")?.deadLetters, 1),
+    );
+    await sql.query("ALTER TABLE hours ADD key text, DROP CONSTRAINT hours_pkey, ADD UNIQUE (device, at, key)");
+    site.write(flowWith([], { to: { ...to, values: { ...values, key: "key" }, upsert: ["device", "at", "key"] } }));
+    await site.kill();
     await site.request("/flows/hours/dead-letters/retry", {});
-    await site.lists("hours running", "sync paused");
-    // A key's next hour closes its first hour.
-    await site.publish(["a", "b"].map((device) => [`plant/${device}`, { device, time: 3701 }]));
     await eventually(async () => {
-      const rows = await sql.query("SELECT readings FROM hours WHERE at = 'epoch' ORDER BY device");
-      assert.equal(rows.map(({ readings }) => String(readings)).join(" "), "1,2,4,5 3");
+      const rows = await sql.query("SELECT readings FROM hours WHERE at = 'epoch' ORDER BY device, key");
+      assert.equal(rows.map(({ readings }) => String(readings)).join(" "), "1,2,4 5 3");
     });
   },
   { within },

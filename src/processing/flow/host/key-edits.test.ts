@@ -1,6 +1,6 @@
-// An edit of the steps before a time window replaces no row, whatever it does to the keys.
+// The result of a time window replaces no row of another key, whatever has changed the keys.
 import assert from "node:assert/strict";
-import { copyFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
@@ -15,6 +15,11 @@ const stepsWith = (key: string, ...earlier: readonly StepDefinition[]): StepDefi
 ];
 
 const select = (device: string, more = {}): StepDefinition => ({ select: { time: "payload.time", device, ...more } });
+
+const byTopic = { device: "topic", at: "at" };
+
+const flowOf = (steps: readonly StepDefinition[], upsert: Record<string, string> = byTopic): WindowedFlow =>
+  new WindowedFlow(steps, "window", { upsert });
 
 /** Sends readings on the topic of their device. Each reading is its own time, in seconds since 1970. */
 const send = (setup: WindowedFlow, device: string, ...times: readonly number[]): Promise<void> =>
@@ -48,56 +53,140 @@ describe("an edit that gives the keys other values", () => {
     ["precedes a module", [moduleWith("{}")], [select("payload.device + '!'"), moduleWith("{}")]],
   ] as const) {
     it(`replaces no row if it ${name}`, async () => {
-      await using setup = new WindowedFlow(stepsWith("payload.device", ...before));
+      await using setup = flowOf(stepsWith("payload.device", ...before));
       await send(setup, "a", 1, 2);
+      await setup.wait(70);
       setup.edit(stepsWith("payload.device", ...after));
       await send(setup, "a", 3, 61);
       setup.edit(stepsWith("payload.device", ...after));
       await send(setup, "a", 4, 62);
-      assert.deepEqual(await outcomeOf(setup), ["1,2 61,62", 2]);
+      assert.deepEqual(await outcomeOf(setup), ["1,2 61,62", 1]);
     });
   }
 
-  it("replaces no row if a module reloads, even by a retry after the module is restored", async () => {
-    const step = moduleWith("{}");
-    await using setup = new WindowedFlow(stepsWith("payload.device", step));
-    await send(setup, "a", 1, 2);
-    moduleWith(renaming, step.module);
-    await setup.steps.reload();
+  it("replaces no row if it swaps the keys of two devices", async () => {
+    const named = (names: string): StepDefinition[] => stepsWith("device", select(`${names}[payload.device]`));
+    await using setup = flowOf(named("{'a': 1, 'b': 2}"));
+    await send(setup, "a", 1);
+    await send(setup, "b", 2);
+    await setup.wait(70);
+    setup.edit(named("{'a': 2, 'b': 1}"));
     await send(setup, "a", 3);
-    moduleWith("{}", step.module);
-    await setup.steps.reload();
-    await send(setup, "a", 4);
-    await setup.flow.retryDeadLetters(1);
-    assert.deepEqual(await outcomeOf(setup), ["1,2,4", 1]);
+    assert.deepEqual(await outcomeOf(setup), ["1 2,3", 0]);
   });
 
   it("replaces no row of a further time window", async () => {
     const hourly = { window: { seconds: 120, key: "key", value: "size(window)" } };
-    await using setup = new WindowedFlow([...stepsWith("payload.device", moduleWith("{}")), hourly]);
+    await using setup = flowOf([...stepsWith("payload.device", moduleWith("{}")), hourly]);
     await send(setup, "a", 1, 2);
     setup.edit([...stepsWith("payload.device", moduleWith(renaming)), hourly]);
     await send(setup, "a", 61);
     await setup.wait(300);
     assert.deepEqual([setup.results.length, setup.flow.read().deadLetters], [1, 1]);
   });
+});
 
-  it("refuses a new topic from a module", async () => {
-    await using setup = new WindowedFlow(stepsWith("topic", moduleWith("{}")));
-    await send(setup, "a", 1, 2);
-    setup.edit(stepsWith("topic", moduleWith("{ topic: 'site/' + m.topic }")));
-    await send(setup, "a", 3);
-    assert.deepEqual(await outcomeOf(setup), ["1,2", 1]);
+describe("two keys with one row", () => {
+  const steps = stepsWith("payload.device");
+  const sendAs = (setup: WindowedFlow, device: string, time: number, topic = "a"): Promise<void> =>
+    setup.send([{ device, time }], topic);
+  const passing = moduleWith("{}");
+  const countsOf = async (setup: WindowedFlow): Promise<number[]> => {
+    await setup.wait(70);
+    return [setup.rows.length, setup.flow.read().deadLetters];
+  };
+
+  for (const [name, later, upsert, topic, expected] of [
+    ["on one topic", [], byTopic, "a", [1, 1]],
+    ["on two topics", [], { at: "at" }, "b", [1, 1]],
+    ["with the period in a text", [], { name: "'site ' + string(at)" }, "b", [1, 1]],
+    ["after a select step", [{ select: { day: "at", window: "window" } }], { day: "day" }, "b", [1, 1]],
+    ["on one topic, without a period", [], { site: "'site'" }, "a", [1, 1]],
+    ["unless the row has the latest result of any topic", [], { site: "'site'" }, "b", [2, 0]],
+    ["unless the key is a column", [], { ...byTopic, name: "key" }, "a", [2, 0]],
+    ["unless a time step separates them", [{ time: { from: "window[0]", unit: "s" } }], byTopic, "a", [2, 0]],
+  ] as const) {
+    it(`leave the second result as a dead letter, ${name}`, async () => {
+      await using setup = flowOf([...steps, ...later], upsert);
+      await sendAs(setup, "old", 61);
+      await sendAs(setup, "new", 62, topic);
+      assert.deepEqual(await countsOf(setup), expected);
+    });
+  }
+
+  it("may share a row that a later module combines from several topics", async () => {
+    await using setup = new WindowedFlow([...steps, passing], "payload.window", { upsert: { at: "at" } });
+    await sendAs(setup, "old", 61);
+    await sendAs(setup, "new", 62, "b");
+    assert.deepEqual(await countsOf(setup), [2, 0]);
   });
 
-  it("applies immediately if the key is a column of the row key", async () => {
-    const later = { select: { name: "key", window: "window" } };
-    await using setup = new WindowedFlow([...stepsWith("payload.device"), later], "window", { rowKey: ["name"] });
-    await send(setup, "a", 1, 2);
-    setup.edit([...stepsWith("payload.device", moduleWith(renaming)), later]);
-    await send(setup, "a", 3);
+  it("keep the dead letter after a module, through a restart and a retry", async () => {
+    await using setup = new WindowedFlow([...steps, passing], "payload.window", { upsert: byTopic });
+    await sendAs(setup, "old", 1);
+    await sendAs(setup, "new", 2);
     await setup.wait(70);
-    assert.deepEqual([setup.results.join(" "), setup.flow.read().deadLetters], ["1,2 3", 0]);
+    await setup.edit([...steps, passing], "payload.window").retryDeadLetters(1);
+    assert.deepEqual(await outcomeOf(setup), ["1", 1]);
+  });
+
+  it("get both rows from a retry, once the key is a column", async () => {
+    await using setup = flowOf(steps);
+    await sendAs(setup, "old", 1);
+    await sendAs(setup, "new", 2);
+    await setup.wait(70);
+    setup.upsert = { ...byTopic, name: "key" };
+    await setup.edit(steps).retryDeadLetters(1);
+    assert.deepEqual(await countsOf(setup), [2, 0]);
+  });
+
+  it("may take turns, in any order, and correct their own rows", async () => {
+    await using setup = flowOf(steps);
+    for (const [device, time] of [
+      ["x", 1],
+      ["x", 121],
+      ["y", 61],
+      ["y", 181],
+      ["x", 122],
+      ["y", 62],
+    ] as const) {
+      await sendAs(setup, device, time);
+      await setup.wait(70);
+    }
+    assert.deepEqual(await outcomeOf(setup), ["1 121,122 181 61,62", 0]);
+  });
+
+  for (const [keys, key, deadLetters] of [
+    [16, "key 0", 0],
+    [17, "key 0", 1],
+    [17, "further", 1],
+  ] as const) {
+    it(`correct the first row of ${keys} keys only if that key is among the latest 16: ${key}`, async () => {
+      await using setup = flowOf(steps);
+      for (let index = 0; index < keys; index++) {
+        await sendAs(setup, `key ${index}`, 60 * index);
+        await setup.wait(70);
+      }
+      await sendAs(setup, key, 1);
+      assert.deepEqual(await countsOf(setup), [keys + 1 - deadLetters, deadLetters]);
+    });
+  }
+});
+
+describe("a correction that arrives on another topic", () => {
+  it("replaces the row of the first result, also after a restart", async () => {
+    const steps = stepsWith("payload.device");
+    await using setup = flowOf(steps);
+    for (const [time, topic] of [
+      [1, "a"],
+      [2, "b"],
+      [3, "c"],
+    ] as const) {
+      await setup.send([{ device: "x", time }], topic);
+      await setup.wait(70);
+      setup.edit(steps);
+    }
+    assert.deepEqual(await outcomeOf(setup), ["1,2,3", 0]);
   });
 });
 
@@ -108,11 +197,12 @@ describe("an edit that keeps the keys", () => {
     ["adds a field", "device", [own], [select("payload.device", { unit: "'kWh'" })]],
     ["inserts a select step before a key from the topic", "levels[0]", [], [own]],
     ["changes a module before a key from the topic", "topic", [module], [moduleWith(renaming)]],
+    ["changes a module", "payload.device", [module], [moduleWith("{ qos: 1 }")]],
     ["restarts a module", "payload.device", [module], [module]],
     ["restarts a module that changes some topics", "topic", ...sameTwice("{ topic: m.topic.replace('c', 'x') }")],
   ] as const) {
     it(`continues each row, and begins the row of a new device, if it ${name}`, async () => {
-      await using setup = new WindowedFlow(stepsWith(key, ...before));
+      await using setup = flowOf(stepsWith(key, ...before));
       await send(setup, "a", 1, 2);
       await send(setup, "b", 3);
       setup.edit(stepsWith(key, ...after));
@@ -120,53 +210,6 @@ describe("an edit that keeps the keys", () => {
       await send(setup, "a", 4);
       assert.deepEqual(await outcomeOf(setup), ["1,2,4 3 5", 0]);
     });
-  }
-
-  it("but might not, admits a new device once all earlier devices of the period have reported", async () => {
-    await using setup = new WindowedFlow(stepsWith("payload.device", module));
-    await send(setup, "a", 1);
-    await send(setup, "b", 2);
-    setup.edit(stepsWith("payload.device", moduleWith("{ qos: 1 }")));
-    await send(setup, "a", 3);
-    await send(setup, "c", 4);
-    await send(setup, "b", 5);
-    await send(setup, "d", 6);
-    assert.equal(await setup.flow.retryDeadLetters(9), 1);
-    assert.deepEqual(await outcomeOf(setup), ["1,3 2,5 4 6", 0]);
-  });
-});
-
-describe("a changed model", () => {
-  const models = join(import.meta.dirname, "../../../../test/fixtures/models");
-  const scored = (device: string): StepDefinition => select(device, { score: "output[0]" });
-  const [moved, kept] = [["1,2", 2] as const, ["1,2,3 4", 0] as const];
-  for (const [name, key, later, next, expected] of [
-    ["replaces no row if the key is its output", "output[0]", [], "square", moved],
-    ["replaces no row if a select passes its output on", "device", [scored("output[0]")], "square", moved],
-    ["replaces no row through a module", "payload.device", [scored("output[0]"), moduleWith("{}")], "square", moved],
-    ["refuses nothing if the key is in the payload", "payload.device", [], "square", kept],
-    ["refuses nothing if the key is another field", "device", [scored("payload.device")], "square", kept],
-    ["refuses nothing if its contents are equal", "output[0]", [], "double", kept],
-  ] as const) {
-    for (const how of ["reload", "restart"]) {
-      it(`${name}, after a ${how}`, async () => {
-        const model = join(temporaryFolder("key-edits"), "model.onnx");
-        copyFileSync(join(models, "double.onnx"), model);
-        const steps = stepsWith(key, { model, input: "[double(payload.device), 0.0]" }, ...later);
-        await using setup = new WindowedFlow(steps);
-        using _ = { [Symbol.dispose]: () => setup.steps.close() };
-        await send(setup, "3", 1, 2);
-        copyFileSync(join(models, `${next}.onnx`), model);
-        if (how === "reload") await setup.steps.reload();
-        else {
-          setup.steps.close();
-          setup.edit(steps);
-        }
-        await send(setup, "5", 4);
-        await send(setup, "3", 3);
-        assert.deepEqual(await outcomeOf(setup), expected);
-      });
-    }
   }
 });
 

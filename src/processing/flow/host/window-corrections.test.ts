@@ -440,39 +440,29 @@ describe("an edit of key", () => {
     });
   }
 
-  describe("that removes a variable of the old key", () => {
+  describe("that removes or changes a variable of the old key", () => {
     const stepsWith = (fields: Record<string, string>, key: string): StepDefinition[] => [
       { time: { from: "payload", unit: "s" } },
       { select: { reading: "payload", ...fields } },
       { window: { seconds: 60, key, value: "reading" } },
     ];
 
-    for (const key of ["device", "payload.device"]) {
-      it(`makes dead letters of the period's further readings, until ${key} is back`, async () => {
-        await using setup = new WindowedFlow(stepsWith({ device: "topic" }, key));
+    for (const [key, fields, next] of [
+      ["device", {}, "[topic]"],
+      ["payload.device", {}, "[topic]"],
+      ["device", { device: "topic + '!'" }, "device"],
+    ] as const) {
+      it(`makes a dead letter of the period's second result: ${key}, then ${next}`, async () => {
+        const upsert = { device: "topic", at: "at" };
+        await using setup = new WindowedFlow(stepsWith({ device: "topic" }, key), "window", { upsert });
         await setup.send([1, 2]);
-        setup.edit(stepsWith({}, "[topic]"));
+        await setup.wait(70);
+        setup.edit(stepsWith(fields, next));
         await setup.send([3, 61]);
         await setup.wait(70);
         assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2 61", 1]);
-        await setup.edit(stepsWith({ device: "topic" }, "[topic]")).retryDeadLetters(1);
-        await setup.wait(70);
-        assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2,3 61", 0]);
       });
     }
-
-    it("includes a select step that gives the variable another value", async () => {
-      await using setup = new WindowedFlow(stepsWith({ device: "topic" }, "device"));
-      await setup.send([1, 2]);
-      setup.edit(stepsWith({ device: "topic + '!'" }, "device"));
-      await setup.send([3, 61]);
-      await setup.wait(70);
-      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2 61", 1]);
-      await setup.edit(stepsWith({ device: "topic", name: "topic + '!'" }, "name")).retryDeadLetters(1);
-      await setup.send([62]);
-      await setup.wait(70);
-      assert.deepEqual([setup.upserted.join(" "), setup.flow.read().deadLetters], ["1,2,3 61,62", 0]);
-    });
 
     it("does not include a change of another field, after which new keys begin immediately", async () => {
       await using setup = new WindowedFlow(stepsWith({ device: "topic" }, "device"));

@@ -116,13 +116,24 @@ export function holdsTopics(name: SinkType, target: Settings): boolean {
   return sinkOf(name).holdsTopics?.(target) === true;
 }
 
-/** The columns by which a second result of a time window replaces the first. Null if the sink gets both results. */
-export function rowKeyOf(name: SinkType, target: Settings): readonly string[] | null {
-  // A point is identified by its tags and time.
-  if (name === "influxdb") return Object.keys(expressionsOf(name, target)).filter((key) => key.startsWith("tags."));
+/** What identifies a row of a sink. */
+export interface RowKey {
+  readonly table: string;
+  /** Names of expressions, or keys of `all_fields`. */
+  readonly columns: readonly string[];
+  /** True if a null leaves the stored value unchanged. */
+  readonly skipsNulls: boolean;
+}
+
+/** The key by which a second result of a time window replaces the first. Null if the sink gets both results. */
+export function rowKeyOf(name: SinkType, target: Settings): RowKey | null {
+  if (name === "influxdb") {
+    const tags = Object.keys(expressionsOf(name, target)).filter((key) => key.startsWith("tags."));
+    return { table: "", columns: ["measurement", ...tags, "time"], skipsNulls: true };
+  }
   if (name !== "postgresql" && name !== "mysql") return null;
-  const { upsert } = target as Pick<TableTarget, "upsert">;
-  return upsert.length === 0 ? null : upsert;
+  const { table, upsert } = target as Pick<TableTarget, "table" | "upsert">;
+  return upsert.length === 0 ? null : { table, columns: upsert, skipsNulls: false };
 }
 
 /** The expressions of a target by name. */

@@ -28,7 +28,6 @@ import type { Publication } from "../../../storage/store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
 import { topicFilterOf } from "../definition/stream-address.ts";
-import type { FileStep } from "./lineage.ts";
 import type { StepFailure } from "./module-results.ts";
 import { RebirthRequests } from "./rebirth-requests.ts";
 import type { StepMessage } from "./step-message.ts";
@@ -148,8 +147,7 @@ export interface DecodedSlice {
 }
 
 /** A `decode` step. For Sparkplug B, it tracks the births in the order of the flow's queue. */
-export class DecodeStep implements FileStep {
-  usedDigest = "";
+export class DecodeStep {
   readonly #formats: readonly Format[];
   readonly #dependencies: ModuleDependencies | null;
   readonly #isSparkplug: boolean;
@@ -231,7 +229,6 @@ export class DecodeStep implements FileStep {
     batch: readonly BatchMessage[],
     fail: (failure: StepFailure) => void,
   ): DecodedSlice {
-    this.usedDigest = this.#decoder?.schemaDigest ?? "";
     const decoded: StepMessage[] = [];
     let bytes = 0;
     const observeUntil = (end: number): void => {

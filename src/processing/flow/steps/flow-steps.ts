@@ -19,12 +19,20 @@ import { partsMax, split } from "./for-each-step.ts";
 import type { ModelStep } from "./model-step.ts";
 import type { ModuleHost } from "./module-host.ts";
 import { problemsOf, type StepFailure } from "./module-results.ts";
-import { type Fields, type Step, StepCompiler, type StepsOptions, type StepStates } from "./step-compiler.ts";
+import {
+  type Fields,
+  type Step,
+  StepCompiler,
+  type StepsOptions,
+  type StepStates,
+  type Target,
+} from "./step-compiler.ts";
 import { StepMessage, StepRow } from "./step-message.ts";
 import { timeFromStored } from "./stored-time.ts";
 import { isMissingKey, problemIn, type Unparsable } from "./unparsable.ts";
 import { removedPosition } from "../windows/closed-window.ts";
 import { RemovedWindows } from "../windows/removed-windows.ts";
+import { rowOfOtherKey } from "../windows/row-owners.ts";
 import type { SilenceStep } from "../windows/silence-step.ts";
 import { type WindowOutcome, WindowStep } from "../windows/window-step.ts";
 import type { WindowTable } from "../windows/window-table.ts";
@@ -89,7 +97,7 @@ export interface StepsResult {
 /** The steps of a flow, and the expressions of its target. */
 export class FlowSteps {
   readonly #steps: readonly Step[];
-  readonly #values: Fields;
+  readonly #target: Target;
   readonly #onStep: StepsOptions["onStep"];
   readonly #limit: ValueLimit;
   readonly #windows: WindowTable;
@@ -113,7 +121,7 @@ export class FlowSteps {
     this.#removed = new RemovedWindows(compiler.windows, options?.dependencies.logger ?? silentLogger);
     this.#onStep = options?.onStep;
     this.#steps = steps.flatMap((step, index) => compiler.step(step, steps.slice(0, index)));
-    this.#values = compiler.target(values);
+    this.#target = compiler.target(values);
   }
 
   /**
@@ -217,8 +225,9 @@ export class FlowSteps {
     }
     const rows = new Map<Row, number>();
     for (const message of this.#sliceOf(messages, this.#steps.length, run)) {
-      const values = evaluated(this.#values, message.names);
+      const values = evaluated(this.#target.fields, message.names);
       if (values instanceof Failure) failures.push({ ...values.of(message), step: "an expression in `to`" });
+      else if (!this.#target.claim(message, values)) failures.push({ message, step: "window", reason: rowOfOtherKey });
       else rows.set(new StepRow(message, values, run.batch[message.source.place]), message.source.place);
     }
     const next = deferred.length === 0 ? null : this.#continuationOf(run);
@@ -360,9 +369,9 @@ export class FlowSteps {
 function stepMessageOf({ number, publication, retry }: BatchMessage, place: number, limit: ValueLimit): StepMessage {
   const id = retry?.id ?? number;
   if (retry === undefined) return new StepMessage({ place, number, limit }, id, publication);
-  const { modules, parts, windows, result, lineage } = retry;
+  const { modules, parts, windows, result } = retry;
   const time = retry.time === undefined ? undefined : timeFromStored(retry.time);
-  const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time, lineage } };
+  const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time } };
   return new StepMessage(
     { place, number, limit, time, windows, result, ...checkpoint, ...(parts && { retried: parts }) },
     id,

@@ -12,7 +12,6 @@ import {
   StepScorer,
 } from "../../rules/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
-import type { FileStep } from "./lineage.ts";
 import type { StepFailure } from "./module-results.ts";
 import { ShadowModel } from "./shadow-model.ts";
 import type { StepMessage } from "./step-message.ts";
@@ -20,8 +19,7 @@ import type { ModuleDependencies } from "./step-module.ts";
 import { problemIn } from "./unparsable.ts";
 
 /** A flow step that runs an ONNX model. Unlike a module, it has no state, and it only adds variables to a message. */
-export class ModelStep implements FileStep {
-  usedDigest = "";
+export class ModelStep {
   /** The later expressions of the flow that can read the outputs, with their places. */
   readonly readers: [place: string, Expression][] = [];
   readonly expressions: ModelExpressions;
@@ -95,7 +93,6 @@ export class ModelStep implements FileStep {
   /** Returns the messages with the outputs of the model, in order. */
   async run(slice: Iterable<StepMessage>, fail: (failure: StepFailure) => void): Promise<StepMessage[]> {
     assert(this.#scorer !== null, "the model must be opened before it runs");
-    this.usedDigest = this.digest;
     const scored = await this.#scorer.run(slice, () => this.#completedCalls++);
     this.#shadow?.offer(scored);
     const passed: StepMessage[] = [];

@@ -1,6 +1,5 @@
 // When a flow or connection file changes, the new flow receives the unacknowledged messages again. The state that a
 // module hands over already includes those messages, so their results are handed over too, and reused.
-import { lastDigestOf } from "./lineage.ts";
 import type { ModuleOutput } from "./module-results.ts";
 import type { ModuleResult } from "./step-module.ts";
 import { type PlainMessage, plainMessageOf } from "../retry-envelope.ts";
@@ -21,7 +20,7 @@ export interface PastResult {
   /** Arrival time of the input, in milliseconds since 1970. */
   readonly at: number;
   readonly outcome:
-    | { readonly kind: "results"; readonly results: readonly ModuleResult[]; readonly digest: string }
+    | { readonly kind: "results"; readonly results: readonly ModuleResult[] }
     | { readonly kind: "failure"; readonly reason: string }
     | { readonly kind: "unknown" };
 }
@@ -79,9 +78,7 @@ export class ModuleHistory {
       const outcomeOf = (input: StepMessage): PastResult["outcome"] => {
         const reason = reasons.get(input);
         if (reason !== undefined) return { kind: "failure", reason };
-        const made = results.get(input.id) ?? [];
-        const digest = lastDigestOf(made[0]?.source.checkpoint?.lineage ?? "");
-        return { kind: "results", results: made.map((result) => resultOf(result, input)), digest };
+        return { kind: "results", results: (results.get(input.id) ?? []).map((result) => resultOf(result, input)) };
       };
       for (const [index, input] of inputs.slice(0, started).entries()) {
         const outcome = index < completed ? outcomeOf(input) : ({ kind: "unknown" } as const);

@@ -1,6 +1,5 @@
 import { assert, errorDetail, silentLogger } from "../../../foundation/base/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
-import { digestOf } from "../windows/recent-ids.ts";
 import { WasmStep } from "./wasm-step.ts";
 import { ModuleStep } from "./module-step.ts";
 import { CallSize } from "./module-call-size.ts";
@@ -19,14 +18,6 @@ export interface ModuleHandOver {
   readonly history: ReadonlyMap<string, PastResult>;
 }
 
-/** The place of a module in its flow. */
-export interface ModulePlace {
-  /** See `ModuleHost.name`. */
-  readonly name: string;
-  /** Returns the version of the module's options, and of the earlier steps with their files. */
-  readonly origin: () => string;
-}
-
 /** The outcome of one call. `abandoned`: an operator has resumed the flow while the call was pending. */
 type Call =
   | { readonly kind: "returned"; readonly result: ModuleCallResult }
@@ -37,9 +28,6 @@ type Call =
 export class ModuleHost {
   /** The module kind and its ordinal among steps of that kind. */
   readonly name: string;
-  readonly #origin: () => string;
-  /** The latest origin and code of the module, and its digest in a lineage. */
-  #latest = { version: "", digest: "" };
   readonly #definition: StepDefinition;
   readonly #dependencies: ModuleDependencies | null;
   /** The module's initial state. It is handed on unchanged if the module is never loaded. */
@@ -54,13 +42,12 @@ export class ModuleHost {
   #endPendingCall: ((call: Call) => void) | null = null;
 
   constructor(
-    { name, origin }: ModulePlace,
+    name: string,
     definition: StepDefinition,
     dependencies: ModuleDependencies | null,
     before: ModuleHandOver | undefined,
   ) {
     this.name = name;
-    this.#origin = origin;
     this.#definition = definition;
     this.#dependencies = dependencies;
     this.#state = before?.state;
@@ -124,7 +111,6 @@ export class ModuleHost {
         run.started = Math.max(run.started, run.completed + part.length);
         const past = this.#history.take(part[0] as StepMessage);
         if (past?.kind === "unknown") repeat("the flow was reloaded", 1);
-        const digest = past?.kind === "results" ? past.digest : this.#digestOf(module);
         const begin = clock.now();
         const pending = past === null || past.kind === "unknown" ? this.#call(module, part) : replayed(past);
         const call = pending instanceof Promise ? await pending : pending;
@@ -132,7 +118,7 @@ export class ModuleHost {
         if (call.kind !== "abandoned") this.#completedCalls++;
         if (call.kind === "returned") {
           this.#size.succeeded(part.length, end - begin);
-          addResults(call.result, part, output, digest);
+          addResults(call.result, part, output);
           run.completed += part.length;
         } else if (call.kind === "abandoned") {
           repeat("the flow was resumed during a call", part.length);
@@ -156,12 +142,6 @@ export class ModuleHost {
   /** Stops waiting for the pending call, if there is one, and repeats it. */
   repeatPendingCall(): void {
     this.#endPendingCall?.({ kind: "abandoned" });
-  }
-
-  #digestOf({ digest: code }: StepModule): string {
-    const version = this.#origin() + code;
-    if (version !== this.#latest.version) this.#latest = { version, digest: digestOf(version) };
-    return this.#latest.digest;
   }
 
   #call(module: StepModule, messages: readonly StepMessage[]): Call | Promise<Call> {

@@ -1,7 +1,6 @@
 import type { Publication } from "../../../storage/store/mod.ts";
 import { isStoredTopicName, localName, qualified, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { derivedId } from "./derived-ids.ts";
-import { lineageAfter } from "./lineage.ts";
 import { derivedMessagesMax, type ModuleResult, type StepModule } from "./step-module.ts";
 import { StepMessage, type StepSource, topicIn, withParts } from "./step-message.ts";
 
@@ -20,13 +19,6 @@ export interface ModuleOutput {
   readonly made: Map<number, number>;
   readonly results: StepMessage[];
   readonly failures: StepFailure[];
-}
-
-/** The module that has made a result. */
-interface Maker {
-  readonly position: number;
-  /** See `lineageAfter`. */
-  readonly digest: string;
 }
 
 /** Failure reasons, by the batch index of the original message. */
@@ -52,17 +44,15 @@ export function partOf(
   return start === 0 && end === messages.length ? messages : messages.slice(start, end);
 }
 
-/** Adds a module's results to the output. Null passes all messages on unchanged. @param digest see `lineageAfter` */
+/** Adds a module's results to the output. Null passes all messages on unchanged. */
 export function addResults(
   returned: readonly ModuleResult[] | null,
   messages: readonly StepMessage[],
   output: ModuleOutput,
-  digest: string,
 ): void {
   const { position, made, results } = output;
-  const maker = { position, digest };
   if (returned === null) {
-    for (const message of messages) results.push(unchanged(message, maker));
+    for (const message of messages) results.push(unchanged(message, position));
     return;
   }
   const start = results.length;
@@ -80,12 +70,12 @@ export function addResults(
       (failed ??= new Map()).set(from, "a module produced a topic that is too long for its tenant");
     } else if (seen[result.source] === 0) {
       seen[result.source] = 1;
-      results.push(changed(from, from.id, result, maker));
+      results.push(changed(from, from.id, result, position));
     } else {
       const count = (made.get(place) ?? 0) + 1;
       made.set(place, count);
       const id = derivedId(number, count);
-      if (count <= derivedMessagesMax) results.push(changed(from, id, result, maker));
+      if (count <= derivedMessagesMax) results.push(changed(from, id, result, position));
       else
         (failed ??= new Map()).set(from, `a module produced more than ${derivedMessagesMax} messages from one input`);
     }
@@ -102,25 +92,23 @@ function withdraw(failed: ReadonlyMap<StepMessage, string>, start: number, { res
 
 const nothing = Buffer.alloc(0);
 
-function sourceAfter(from: StepMessage, id: number | bigint, publication: Publication, maker: Maker): StepSource {
+function sourceAfter(from: StepMessage, id: number | bigint, publication: Publication, modules: number): StepSource {
   const { place, number, retried, time, limit, result } = from.source;
-  const changesTopic = publication.topic.name !== from.publication.topic.name;
-  const lineage = lineageAfter(from.source.checkpoint?.lineage, maker.digest, { changesTopic });
-  const checkpoint = { modules: maker.position, id, publication, inputId: from.id, time, lineage };
+  const checkpoint = { modules, id, publication, inputId: from.id, time };
   const source = { place, number, time, limit, result, checkpoint };
   // The module was inserted before the `for_each` step after the parts were rejected.
   return retried === undefined || id !== from.id ? source : { ...source, retried };
 }
 
-function unchanged(from: StepMessage, maker: Maker): StepMessage {
-  return from.withSource(sourceAfter(from, from.id, from.publication, maker));
+function unchanged(from: StepMessage, position: number): StepMessage {
+  return from.withSource(sourceAfter(from, from.id, from.publication, position));
 }
 
-function changed(from: StepMessage, id: number | bigint, result: ModuleResult, maker: Maker): StepMessage {
+function changed(from: StepMessage, id: number | bigint, result: ModuleResult, position: number): StepMessage {
   const isUnchanged = result.kind === "unchanged";
-  if (isUnchanged && id === from.id) return unchanged(from, maker);
+  if (isUnchanged && id === from.id) return unchanged(from, position);
   const publication = isUnchanged ? from.publication : publicationOf(from, result);
-  return new StepMessage(sourceAfter(from, id, publication, maker), id, publication);
+  return new StepMessage(sourceAfter(from, id, publication, position), id, publication);
 }
 
 /** A new message may summarize earlier inputs of any tenant, so it does not inherit the preceding input's tenant. */

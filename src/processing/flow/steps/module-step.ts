@@ -82,10 +82,6 @@ export class ModuleStep implements StepModule {
     return String(this.#changes);
   }
 
-  get digest(): string {
-    return this.#watched.content.code.digest;
-  }
-
   get problem(): string | null {
     return this.#watched.problem;
   }

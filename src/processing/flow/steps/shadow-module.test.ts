@@ -27,7 +27,6 @@ class Tried {
   constructor(run: StepModule["run"]) {
     const versionNow = (): string => this.version;
     const step: StepModule = {
-      digest: "",
       together: { messages: 64, bytes: 1e6, triesEach: false },
       get version() {
         return versionNow();

@@ -160,7 +160,7 @@ export class ShadowModule {
     const begin = this.#options.clock.now();
     try {
       if (this.#isDisabled) throw new Error("shadow module disabled for a minute: failing calls took too long");
-      addResults(await module.run(messages), messages, output, "");
+      addResults(await module.run(messages), messages, output);
     } catch (error) {
       // Do not count the failure against a newer version.
       if (module.version === version) this.#countFailure(version, begin);

@@ -15,22 +15,19 @@ import type {
   StepDefinition,
   WindowDefinition,
 } from "../definition/flow-definition.ts";
+import type { RowKey } from "../sinks/mod.ts";
 import type { RunningTotals } from "../windows/running-totals.ts";
-import { digestOf } from "../windows/recent-ids.ts";
 import { SilenceStep, silenceVariables } from "../windows/silence-step.ts";
 import { WindowStep } from "../windows/window-step.ts";
 import { WindowTable } from "../windows/window-table.ts";
 import { DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
 import { unavailableNames } from "./flow-names.ts";
 import { ElementNames, metricPartsMax, partsMax } from "./for-each-step.ts";
-import { lineageAfter } from "./lineage.ts";
 import { ModelStep } from "./model-step.ts";
 import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
 import { NumberedNames } from "./numbered-names.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
-import { VariableOrigins } from "./variable-origins.ts";
-import { WindowKeyNames } from "./window-key-names.ts";
 
 /** Expressions by name. */
 export type Fields = readonly (readonly [name: string, value: Expression])[];
@@ -51,6 +48,13 @@ export type Step = { readonly place: string } & (
   | { readonly kind: "module"; readonly module: ModuleHost; readonly position: number }
 );
 
+/** The expressions of a flow's sink. */
+export interface Target {
+  readonly fields: Fields;
+  /** See `RowOwners.claim`. */
+  readonly claim: (message: StepMessage, values: Readonly<Record<string, unknown>>) => boolean;
+}
+
 /** State that modules hand over to the next version of their flow, keyed by module kind and ordinal. */
 export type StepStates = Readonly<Record<string, ModuleHandOver>>;
 
@@ -61,7 +65,7 @@ export interface StepsOptions {
   /** Absent in a dry run. */
   readonly live?: LiveDecoding;
   /** See `rowKeyOf`. Default: the sink replaces the row of a time window. */
-  readonly rowKey?: readonly string[] | null;
+  readonly rowKey?: RowKey | null | undefined;
   /** The `max_values` of the flow. Absent: the default. */
   readonly valuesMax?: number | undefined;
   /** Called with the output of each step. */
@@ -86,10 +90,8 @@ export class StepCompiler {
   #windowed: { readonly step: WindowStep; readonly payload: "reading" | "window" | "select" } | null = null;
   #position = 0;
   readonly #numbered = new NumberedNames();
-  #origins = new VariableOrigins();
-  /** The latest time window. `names` is null once a step may have changed the variables that have its key. */
-  #lastTimeWindow: { readonly step: WindowStep; names: WindowKeyNames | null } | null = null;
-  #isKeyInRowKey = false;
+  /** The latest time window. See `RowLayout.mayCombine`. */
+  #lastTimeWindow: { readonly step: WindowStep; mayCombine: boolean } | null = null;
   /** The first time window, until a `select` replaces its readings. */
   #totals: RunningTotals | null = null;
   #replacesRows = true;
@@ -108,20 +110,11 @@ export class StepCompiler {
 
   /** @param earlier the steps before this step @throws TypeError if the step is invalid */
   step(step: StepDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
-    // The other steps may read the readings without an expression, and may define any variable.
-    if ((step.where ?? step.time ?? step.select) === undefined) {
-      this.#totals?.disable();
-      if (this.#lastTimeWindow !== null) this.#lastTimeWindow.names = null;
-    }
-    const compiled = this.#stepOf(step, earlier);
-    const fields = !Array.isArray(compiled) && compiled.kind === "select" ? compiled.fields : null;
-    const file = "model" in compiled ? compiled.model : "decode" in compiled ? compiled.decode : null;
-    this.#origins = this.#origins.after(step, this.#names, fields, file);
-    return compiled;
-  }
-
-  #stepOf(step: StepDefinition, earlier: readonly StepDefinition[]): Step | Step[] {
     const path = `steps.${earlier.length}`;
+    // The other steps may read the readings without an expression.
+    if ((step.where ?? step.time ?? step.select) === undefined) this.#totals?.disable();
+    if (this.#lastTimeWindow !== null)
+      this.#lastTimeWindow.mayCombine ||= (step.module ?? step.wasm ?? step.window) !== undefined;
     if (step.where !== undefined) {
       const place = `${path}.where`;
       return { place, kind: "where", condition: this.#compile(place, step.where, "bool") };
@@ -157,15 +150,18 @@ export class StepCompiler {
   }
 
   /** Compiles the expressions of the sink. @throws TypeError if an expression is invalid */
-  target(texts: Readonly<Record<string, ExpressionText>>): Fields {
-    const { rowKey = [] } = this.#options ?? {};
+  target(texts: Readonly<Record<string, ExpressionText>>): Target {
+    const { rowKey } = this.#options ?? {};
     // Only tables and points consist of nothing but their expressions.
     if (rowKey === null) this.#totals?.disable();
-    const values = this.#fields("to", texts);
-    this.#replacesRows = rowKey?.every((column) => !this.#numbered.isInColumn(column, values)) ?? false;
-    const names = this.#lastTimeWindow?.names;
-    this.#isKeyInRowKey = rowKey?.some((column) => names?.isInColumn(column, values) === true) ?? false;
-    return values;
+    const fields = this.#fields("to", texts);
+    const isNumbered = rowKey?.columns.some((column) => this.#numbered.isInColumn(column, fields)) === true;
+    this.#replacesRows = rowKey !== null && !isNumbered;
+    const last = this.#lastTimeWindow;
+    const owners = last?.step.rowOwners;
+    if (!rowKey || !owners || isNumbered) return { fields, claim: () => true };
+    const layout = { ...rowKey, fields, mayCombine: last.mayCombine };
+    return { fields, claim: (message, values) => owners.claim(message, values, layout) };
   }
 
   #fields(place: string, texts: Readonly<Record<string, ExpressionText>>): Fields {
@@ -173,22 +169,14 @@ export class StepCompiler {
   }
 
   #windowStep(place: string, definition: WindowDefinition): Step | Step[] {
-    const [scope, origins] = [this.#expressions, this.#origins];
-    const version = origins.versionOf({ window: definition });
-    const isLast = (): boolean => this.#lastTimeWindow?.step === window;
-    const window: WindowStep = new WindowStep(definition, {
+    const scope = this.#expressions;
+    const window = new WindowStep(definition, {
       table: this.windows,
       startedAt: this.#startedAt,
       followsDevice: this.#kept.includes("at"),
       position: this.#position + 1,
       compile: (key, text) => this.#compile(`${place}.${key}`, text),
-      keys: {
-        compile: (text) => scope.compile(text),
-        originOf: (key) => origins.of(key),
-        // A further time window takes the result of another key as another reading.
-        isInRowKey: () => !isLast() || this.#isKeyInRowKey,
-      },
-      lineageOf: ({ source }) => (isLast() ? undefined : lineageAfter(source.checkpoint?.lineage, digestOf(version()))),
+      compileEarlier: (text) => scope.compile(text),
       replacesRows: () => this.#replacesRows,
       located: (run) => located(place, run),
     });
@@ -200,7 +188,7 @@ export class StepCompiler {
     // A correction replaces a reading of a further time window, which therefore needs all its readings.
     if (this.#lastTimeWindow !== null) window.totals.disable();
     this.#totals = window.totals;
-    this.#lastTimeWindow = { step: window, names: new WindowKeyNames() };
+    this.#lastTimeWindow = { step: window, mayCombine: false };
     this.#kept = ["at", "key"];
     this.#model = null;
     this.#define(...this.#kept, "window");
@@ -238,7 +226,6 @@ export class StepCompiler {
     const fields = this.#fields(place, texts);
     this.#windowed?.step.check.addSelect(fields);
     this.#numbered.select(fields);
-    this.#lastTimeWindow?.names?.select(fields);
     this.#totals = null;
     this.#model = null;
     this.#windowed &&= { step: this.#windowed.step, payload: "select" };
@@ -255,12 +242,7 @@ export class StepCompiler {
     const number = (this.#modules.get(kind) ?? 0) + 1;
     this.#modules.set(kind, number);
     const name = `${kind} ${number}`;
-    const module = new ModuleHost(
-      { name, origin: this.#origins.versionOf(step) },
-      step,
-      dependenciesOf(this.#options, index),
-      this.#options?.states[name],
-    );
+    const module = new ModuleHost(name, step, dependenciesOf(this.#options, index), this.#options?.states[name]);
     return { place: `steps.${index}.${kind}`, kind: "module", module, position: ++this.#position };
   }
 

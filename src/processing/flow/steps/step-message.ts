@@ -209,8 +209,6 @@ export interface Checkpoint {
   readonly modules: number;
   readonly id: number | bigint;
   readonly publication: Publication;
-  /** The versions of the steps that have made the message; see lineage.ts. Version 0.8.0 did not store them. */
-  readonly lineage?: string | undefined;
   /** The id of the module's input. */
   readonly inputId: number | bigint;
   /** The result of a `time` step before the module. */

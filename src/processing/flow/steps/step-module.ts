@@ -25,8 +25,6 @@ export interface StepModule {
   };
   /** Changes whenever the module's file changes. */
   readonly version: string;
-  /** Identifies the code that the next call runs, also across restarts. */
-  readonly digest: string;
   /**
    * Processes messages. A synchronous module does not return a promise.
    * @throws Error if the module fails on any of the messages

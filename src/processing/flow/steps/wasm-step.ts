@@ -70,10 +70,6 @@ export class WasmStep implements StepModule {
     return this.#guest.digest;
   }
 
-  get digest(): string {
-    return this.#guest.digest;
-  }
-
   run(messages: readonly StepMessage[]): ModuleCallResult {
     const inputs = messages.map(({ id, publication }) => {
       const { topic, bytes: payload, payloadStart, payloadEnd, publisherId, qos, retain } = publication;

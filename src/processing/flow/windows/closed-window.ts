@@ -1,6 +1,6 @@
 // A closed time window becomes a message in its flow's queue, in the commit that marks it as closed. From then on, it
 // is retried, held or rejected like any other message, and no crash can change it.
-import { qualified, routedTopicName, tenantOf } from "../../../foundation/protocol/mod.ts";
+import { localName, qualified, routedTopicName, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
 import { parseId, type RetryPoint } from "../retry-envelope.ts";
 import { derivedId, originOf } from "../steps/derived-ids.ts";
@@ -39,21 +39,29 @@ const unwrittenTopic = "window";
 /** No message has this many parts, and derived ids still have room for these counts. */
 const spareCounts = { first: 110_000, size: 20_000, stride: 1009 } as const;
 
-type Head = readonly [
-  id: string,
-  topic: string,
-  publisherId: string,
-  userName: string | null,
-  properties: string,
-  lineage?: string,
-];
+type Head = readonly [id: string, topic: string, publisherId: string, userName: string | null, properties: string];
 
 /** What a window keeps of its first new reading. That reading begins no other result, so its id is unique. */
-export function headOf({ id, publication }: StepMessage, lineage?: string): string {
+export function headOf({ id, publication }: StepMessage): string {
   const { topic, publisherId, userName, bytes, propertiesStart, propertiesEnd } = publication;
   const properties = bytes.toString("base64", propertiesStart, propertiesEnd);
-  const head = [String(id), topic.name, publisherId, userName, properties] as const;
-  return JSON.stringify((lineage === undefined ? head : [...head, lineage]) satisfies Head);
+  return JSON.stringify([String(id), topic.name, publisherId, userName, properties] satisfies Head);
+}
+
+/**
+ * The topic, the client and the user of a head, in JSON. They may identify the row that a correction must replace.
+ * Returns null if the key is that topic, which most keys are.
+ */
+export function senderOf(head: string, key: string): string | null {
+  const [, topic, publisherId, userName] = JSON.parse(head) as Head;
+  return localName(key) === JSON.stringify(localName(topic)) ? null : JSON.stringify([topic, publisherId, userName]);
+}
+
+/** The head of a correction. @param sender see {@link senderOf} */
+export function withSender(head: string, sender: string | null): string {
+  if (sender === null) return head;
+  const [id, , , , properties] = JSON.parse(head) as Head;
+  return JSON.stringify([id, ...(JSON.parse(sender) as readonly unknown[]), properties]);
 }
 
 /** The head of a window with `length`, which has only its key and the number of its latest message. */
@@ -79,7 +87,7 @@ export function messageOfWindow(
   { head, payload, start, offset, firstId, position }: ClosedWindow,
   receivedAt: number,
 ): { readonly publication: Publication; readonly retry: RetryPoint } {
-  const [id, topic, publisherId, userName, properties, lineage] = JSON.parse(head) as Head;
+  const [id, topic, publisherId, userName, properties] = JSON.parse(head) as Head;
   const publication = new Publication({
     topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) },
     payload: Buffer.from(payload),
@@ -93,5 +101,5 @@ export function messageOfWindow(
   });
   const time = storedTimeOf(new Date(start), offset);
   const result = { firstId: parseId(firstId ?? id), id: parseId(id), position };
-  return { publication, retry: { id: result.id, modules: position, time, result, lineage, isFirstAttempt: true } };
+  return { publication, retry: { id: result.id, modules: position, time, result, isFirstAttempt: true } };
 }

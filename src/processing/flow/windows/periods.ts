@@ -14,6 +14,8 @@ export interface Period {
   isOpen: boolean;
   /** What the result takes from its first new reading, in JSON. Null while the window is closed. */
   head: string | null;
+  /** The result of `senderOf` for the first result, which its corrections repeat. Null if they need not. */
+  sender: string | null;
   /** The readings in JSON. A chunk joins many short readings, because each string has an overhead. */
   chunks: readonly string[];
   /** The running totals of the readings that precede `chunks`, in JSON; null if the window has all its readings. */
@@ -57,6 +59,7 @@ export type PeriodChange =
       cause?: ClosingCause,
       firstId?: string | null,
       written?: number,
+      sender?: string | null,
     ]
   | readonly [action: "close", start: number, milliseconds: number]
   | readonly [action: "join", rangesMax: number]
@@ -102,7 +105,7 @@ export class Periods implements WindowContent {
 
   get spareBytes(): number {
     const rangeBytes = Math.max(0, this.#final.length / 2 - finalRanges.min) * overheadBytes.range;
-    return this.#closedBytes + (this.lastHead === null ? 0 : bytesOf(this.lastHead)) + rangeBytes;
+    return this.#closedBytes + bytesOfOptional(this.lastHead) + rangeBytes;
   }
 
   get latest(): string | undefined {
@@ -211,9 +214,9 @@ export class Periods implements WindowContent {
     else this.#setFinal([...this.#ranges(), [start, end]]);
   }
 
-  #count({ isOpen, cause, head, totals, bytes, idBytes }: Period, sign: 1 | -1): void {
+  #count({ isOpen, cause, head, sender, totals, bytes, idBytes }: Period, sign: 1 | -1): void {
     if (!isOpen && cause === "outage") this.#atOutages = null;
-    const own = bytes + (head === null ? 0 : bytesOf(head)) + (totals === null ? 0 : bytesOf(totals));
+    const own = bytes + bytesOfOptional(head) + bytesOfOptional(sender) + bytesOfOptional(totals);
     if (isOpen) {
       this.#openBytes += sign * (overheadBytes.open + own);
       this.exemptBytes += sign * idBytes;
@@ -252,7 +255,8 @@ export function changesOf(period: Period): PeriodChange[] {
   const open = period.totals === null ? bare : ([...bare, period.totals] as const);
   const added = ["add", start, at, time - start, chunks.join(","), ids.join(""), at - firstAt] as const;
   if (cause === null) return [open, added];
-  return [open, added, ["suspend", start, closedAt, cause, firstId, period.written], ...(isOpen ? [bare] : [])];
+  const suspended = ["suspend", start, closedAt, cause, firstId, period.written, period.sender] as const;
+  return [open, added, suspended, ...(isOpen ? [bare] : [])];
 }
 
 /** The changes that replace a window by another version of it. */
@@ -272,12 +276,17 @@ function movedToEnd(open: readonly Period[], period: Period): readonly Period[] 
   return period.isOpen ? others.toSpliced(others.length, 0, period) : others;
 }
 
+function bytesOfOptional(json: string | null): number {
+  return json === null ? 0 : bytesOf(json);
+}
+
 function emptyPeriod(start: number): Period {
   return {
     start,
     end: start,
     isOpen: false,
     head: null,
+    sender: null,
     chunks: none,
     totals: null,
     written: 0,
@@ -311,13 +320,13 @@ function add(period: Period, change: Extract<PeriodChange, { 0: "add" }>): void 
 }
 
 function suspend(period: Period, change: Extract<PeriodChange, { 0: "suspend" }>): void {
-  const [, , at = period.at, cause = "outage", firstId, written] = change;
+  const [, , at = period.at, cause = "outage", firstId, written, sender = period.sender] = change;
   // A snapshot of version 0.8.0 does not tell which readings of a reopened window are new, so all of them count as new.
   period.written = written ?? (firstId !== undefined && period.at > at ? 0 : period.characters);
   if (firstId !== undefined) period.firstId = firstId;
   else if (period.head !== null) period.firstId ??= idOfHead(period.head);
   [period.isOpen, period.cause, period.closedAt] = [false, cause, at];
-  period.head = null;
+  [period.head, period.sender] = [null, sender];
 }
 
 /** Extends the last chunk in place, or returns a list with a new chunk. */

@@ -12,7 +12,7 @@
 import { withSummary } from "../../../foundation/base/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { StepMessage } from "../steps/step-message.ts";
-import { type ClosedWindow, headOf } from "./closed-window.ts";
+import { type ClosedWindow, headOf, idOfHead, senderOf, withSender } from "./closed-window.ts";
 import { ForgottenKeys } from "./forgotten-keys.ts";
 import { mergedPeriods, readingsOf } from "./merged-periods.ts";
 import type { PeriodBounds } from "./period-bounds.ts";
@@ -54,8 +54,6 @@ export interface TimeWindowOptions extends WindowLimits {
   readonly charactersMax: number;
   /** See `RetryPoint.modules`. */
   readonly position: number;
-  /** Returns the lineage of a result that begins with this reading, if a further time window needs it. */
-  readonly lineageOf: (message: StepMessage) => string | undefined;
   /** When the flow started, in milliseconds since 1970. */
   readonly startedAt: number;
 }
@@ -220,8 +218,7 @@ export class TimeWindows implements WindowKind<Periods> {
         ? replacing(own, identity.digest, reading)
         : null;
     changes.push(...(replaced ?? []));
-    if (own?.isOpen !== true)
-      changes.push(["open", start, end - start, headOf(message, this.#options.lineageOf(message))]);
+    if (own?.isOpen !== true) changes.push(["open", start, end - start, headOf(message)]);
     const added = ["add", start, at, time - start, value] as const;
     if (replaced === null) changes.push(identity === null ? added : [...added, identity.digest]);
     if (known === undefined) this.forgotten.remove(key);
@@ -346,7 +343,12 @@ export class TimeWindows implements WindowKind<Periods> {
     this.#emit(window, period);
     if (this.#options.horizonMilliseconds === 0) return this.#finalize(window, period);
     // The arrival of a retry is not the present.
-    this.#table.change(window, [["suspend", period.start, Math.max(at, window.at), cause]]);
+    const suspended = ["suspend", period.start, Math.max(at, window.at), cause] as const;
+    const { head, firstId, characters } = period;
+    const sender =
+      head === null || period.sender !== null || this.#options.appends() ? null : senderOf(head, window.key);
+    if (head === null || sender === null) this.#table.change(window, [suspended]);
+    else this.#table.change(window, [[...suspended, firstId ?? idOfHead(head), characters, sender]]);
   }
 
   #finalize(window: Window<Periods>, { start, end }: Pick<Period, "start" | "end">): void {
@@ -364,7 +366,14 @@ export class TimeWindows implements WindowKind<Periods> {
     // The rows of one period are combined by their `at`, even if an eviction has divided the period.
     const [start, firstId] = isPartial ? [bounds.around(period.start)[0], null] : [period.start, period.firstId];
     const payload = `{"key":${localName(key)},"${field}":[${readings}]${totals === null ? "" : `,"totals":${totals}`}}`;
-    this.#closed.push({ head, payload, start, offset: bounds.offsetAt(start), firstId, position });
+    this.#closed.push({
+      head: withSender(head, period.sender),
+      payload,
+      start,
+      offset: bounds.offsetAt(start),
+      firstId,
+      position,
+    });
   }
 
   #measure({ at, value }: WindowReading): void {

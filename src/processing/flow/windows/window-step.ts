@@ -11,11 +11,12 @@ import type { StepFailure } from "../steps/module-results.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { problemIn } from "../steps/unparsable.ts";
 import type { AbandonedWindow, ClosedWindow } from "./closed-window.ts";
-import { type KeyContext, KeyVersions } from "./key-versions.ts";
+import { KeyVersions } from "./key-versions.ts";
 import { LatestResults, type ResultState } from "./latest-results.ts";
 import { PeriodBounds } from "./period-bounds.ts";
 import { ReadingCheck } from "./reading-check.ts";
 import { bareDigestOf, digestOf, idsMin } from "./recent-ids.ts";
+import { RowOwners } from "./row-owners.ts";
 import { RunningTotals, type Totals } from "./running-totals.ts";
 import { SlidingWindows } from "./sliding-windows.ts";
 import { type ReadingIdentity, timeOf, type TimeWindowOptions, TimeWindows } from "./time-windows.ts";
@@ -34,13 +35,11 @@ const defaults = {
 const [windowCharactersMax, nameCharactersMax] = [1_000_000, 1000];
 
 /** The flow around a step. */
-export interface WindowContext extends Pick<
-  TimeWindowOptions,
-  "followsDevice" | "lineageOf" | "position" | "startedAt"
-> {
+export interface WindowContext extends Pick<TimeWindowOptions, "followsDevice" | "position" | "startedAt"> {
   readonly table: WindowTable;
   readonly compile: (key: string, text: ExpressionText) => Expression;
-  readonly keys: KeyContext;
+  /** Compiles the `key` of an earlier version of the flow. */
+  readonly compileEarlier: (text: string) => Expression;
   /** Returns true if the sink replaces the row of a period with its next result. Valid once the flow is compiled. */
   readonly replacesRows: () => boolean;
   /** Adds the place of the step to an error. */
@@ -67,6 +66,8 @@ type Fail = (failure: StepFailure) => void;
 export class WindowStep {
   readonly check: ReadingCheck;
   readonly totals: RunningTotals = new RunningTotals();
+  /** Null for a step with `length`. */
+  readonly rowOwners: RowOwners | null;
   readonly #appends: () => boolean;
   readonly #table: WindowTable;
   readonly #windows: SlidingWindows | TimeWindows;
@@ -91,7 +92,7 @@ export class WindowStep {
 
   /** @throws TypeError if an expression is invalid */
   constructor(definition: WindowDefinition, flow: WindowContext) {
-    const { table, compile, keys, replacesRows, located, ...context } = flow;
+    const { table, compile, compileEarlier, replacesRows, located, ...context } = flow;
     this.#appends = () => !replacesRows() && definition.max_lateness_seconds === undefined;
     const { length = 1, seconds, stride = 1, key = "topic", value = "payload", id } = definition;
     const {
@@ -126,8 +127,9 @@ export class WindowStep {
             horizonMilliseconds: latenessSeconds * 1000,
           });
     this.#results = seconds === undefined ? null : new LatestResults(table, bytesMax, context.position);
-    this.#keyVersions =
-      this.#windows instanceof TimeWindows ? new KeyVersions(table, this.#windows, this.#key, keys) : null;
+    const timed = this.#windows instanceof TimeWindows ? this.#windows : null;
+    this.#keyVersions = timed && new KeyVersions(table, timed, this.#key.text, compileEarlier);
+    this.rowOwners = timed && new RowOwners(table, timed, bytesMax);
   }
 
   /** Ends a batch for all `window` steps of a flow. @param time see `TimeWindows.closeSilent` */
@@ -210,7 +212,7 @@ export class WindowStep {
       const { key, window, totals } = payload;
       const selected =
         totals === undefined ? payload : { key, window: this.totals.resultsOf(totals as Totals, window) };
-      return message.select(selected, { key });
+      return withWindow(message, key).select(selected, { key });
     } catch (error) {
       fail({ message, reason: `window: ${problemIn(error)}` });
       return null;
@@ -221,18 +223,14 @@ export class WindowStep {
     return this.#windows.step;
   }
 
-  /**
-   * The key of a reading's window, and the `number` of that window.
-   * @throws TypeError if an edit has made that window unknown
-   */
+  /** The key of a reading's window, and the `number` of that window. */
   #placeOf(message: StepMessage, retry: RetryPoint | undefined): Pick<Window, "key" | "number"> {
     const versions = this.#keyVersions;
     const key = keyOf(this.#key, message);
     if (versions === null)
       return { key, number: retry === undefined ? message.source.number : originOf(retry.id).number };
-    const lineage = message.source.checkpoint?.lineage ?? "";
-    if (this.#appends()) return { key, number: versions.currentFor(lineage) };
-    return versions.place({ key, time: timeOf(message), lineage, keyOf: (earlier) => keyOf(earlier, message) });
+    if (this.#appends()) return { key, number: versions.current };
+    return versions.place(key, timeOf(message), (earlier) => keyOf(earlier, message));
   }
 
   /** Applies the deletions of tenants that precede this place in the batch. */
@@ -242,6 +240,7 @@ export class WindowStep {
       this.#table.forgetTenant(this.#step, tenant);
       const records = this.#windows instanceof TimeWindows ? this.#windows.forgotten.step : this.#windows.batchIds;
       this.#table.forgetTenant(records, tenant);
+      if (this.rowOwners !== null) this.#table.forgetTenant(this.rowOwners.step, tenant);
     }
   }
 
@@ -309,6 +308,13 @@ export class WindowStep {
     if (reading.isRetry !== true) this.#late++;
     return withSummary(new TypeError("the reading is too late for its window"));
   }
+}
+
+/** Adds `WindowResult.window` to the message of a closed window. */
+function withWindow(message: StepMessage, key: unknown): StepMessage {
+  const { source, tenant, names } = message;
+  const window = [qualified(tenant, JSON.stringify(plainValue(key))), timeOf(message), digestOf(names.topic)] as const;
+  return message.withVariables({}, { ...source, result: source.result && { ...source.result, window } });
 }
 
 /** @param digest absent unless the reading has an id and a device time */

@@ -67,8 +67,7 @@ export function deadMessageOf(
     const stored = checkpoint === undefined ? queued.retry?.time : checkpoint.time && storedTimeOf(checkpoint.time);
     const time = stored !== undefined && { time: stored };
     const result = group[0]?.message.source.result;
-    const lineage = checkpoint?.lineage;
-    const point = { id, modules, ...time, ...(lineage !== undefined && { lineage }), ...(result && { result }) };
+    const point = { id, modules, ...time, ...(result && { result }) };
     const size = Math.min(partsPerLetterMax, Math.ceil((group.length * publication.keptBytes) / copiedBytesMax) || 1);
     for (let start = 0; start < group.length; start += size) {
       const some = group.slice(start, start + size);

@@ -96,11 +96,6 @@ export class Decoder {
     return this.#schema?.paths ?? [];
   }
 
-  /** Identifies the version of the `.proto` files in use; empty if there are none. */
-  get schemaDigest(): string {
-    return this.#schema?.digest ?? "";
-  }
-
   /** True while the latest version of a `.proto` file is invalid. */
   get isOutdated(): boolean {
     return this.#schema?.isOutdated === true;

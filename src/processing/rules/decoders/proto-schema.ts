@@ -1,4 +1,3 @@
-import { hash } from "node:crypto";
 import { dirname, isAbsolute, join } from "node:path";
 import type { NamespaceBase, Root, Type } from "protobufjs";
 
@@ -19,7 +18,6 @@ export class ProtoSchema {
   #files = new Map<string, string>();
   #pathsInUse: readonly string[];
   #type: Type;
-  #digest: string | null = null;
 
   /**
    * @param message may be null if the file defines only one message type
@@ -41,11 +39,6 @@ export class ProtoSchema {
     return this.#type;
   }
 
-  /** SHA-256 of the definitions in use. Comments, layout and paths do not count. */
-  get digest(): string {
-    return (this.#digest ??= hash("sha256", JSON.stringify(this.#type.root.toJSON())));
-  }
-
   /**
    * Reads the files again if one of them has changed.
    * @throws TypeError once for each invalid version, in which case the previous type stays in use
@@ -54,7 +47,6 @@ export class ProtoSchema {
     if ([...this.#files].every(([path, signature]) => fileSignatureSync(path) === signature)) return;
     this.isOutdated = true;
     this.#type = this.#read();
-    this.#digest = null;
     this.#pathsInUse = [...this.#files.keys()];
     this.isOutdated = false;
   }
