@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
+import { upsertOf, WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
 import { temporaryFolder } from "../../../../test/kit/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
 
@@ -19,7 +19,7 @@ const select = (device: string, more = {}): StepDefinition => ({ select: { time:
 const byTopic = { device: "topic", at: "at" };
 
 const flowOf = (steps: readonly StepDefinition[], upsert: Record<string, string> = byTopic): WindowedFlow =>
-  new WindowedFlow(steps, "window", { upsert });
+  new WindowedFlow(steps, "window", { sink: upsertOf(upsert) });
 
 /** Sends readings on the topic of their device. Each reading is its own time, in seconds since 1970. */
 const send = (setup: WindowedFlow, device: string, ...times: readonly number[]): Promise<void> =>
@@ -115,14 +115,14 @@ describe("two keys with one row", () => {
   }
 
   it("may share a row that a later module combines from several topics", async () => {
-    await using setup = new WindowedFlow([...steps, passing], "payload.window", { upsert: { at: "at" } });
+    await using setup = new WindowedFlow([...steps, passing], "payload.window", { sink: upsertOf({ at: "at" }) });
     await sendAs(setup, "old", 61);
     await sendAs(setup, "new", 62, "b");
     assert.deepEqual(await countsOf(setup), [2, 0]);
   });
 
   it("keep the dead letter after a module, through a restart and a retry", async () => {
-    await using setup = new WindowedFlow([...steps, passing], "payload.window", { upsert: byTopic });
+    await using setup = new WindowedFlow([...steps, passing], "payload.window", { sink: upsertOf(byTopic) });
     await sendAs(setup, "old", 1);
     await sendAs(setup, "new", 2);
     await setup.wait(70);
@@ -135,7 +135,7 @@ describe("two keys with one row", () => {
     await sendAs(setup, "old", 1);
     await sendAs(setup, "new", 2);
     await setup.wait(70);
-    setup.upsert = { ...byTopic, name: "key" };
+    setup.sink = upsertOf({ ...byTopic, name: "key" });
     await setup.edit(steps).retryDeadLetters(1);
     assert.deepEqual(await countsOf(setup), [2, 0]);
   });

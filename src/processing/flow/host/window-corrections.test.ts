@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { nextTurn } from "../../../foundation/base/mod.ts";
-import { WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
+import { upsertOf, WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
 import type { StepDefinition, WindowDefinition } from "../definition/flow-definition.ts";
 import { deletedTenantMarker } from "../steps/decode-step.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
@@ -454,7 +454,7 @@ describe("an edit of key", () => {
     ] as const) {
       it(`makes a dead letter of the period's second result: ${key}, then ${next}`, async () => {
         const upsert = { device: "topic", at: "at" };
-        await using setup = new WindowedFlow(stepsWith({ device: "topic" }, key), "window", { upsert });
+        await using setup = new WindowedFlow(stepsWith({ device: "topic" }, key), "window", { sink: upsertOf(upsert) });
         await setup.send([1, 2]);
         await setup.wait(70);
         setup.edit(stepsWith(fields, next));
