@@ -25,8 +25,13 @@ async function connect(site: RunningBroker, userName?: string): Promise<{ client
   return { client, isPresent: connack.sessionPresent };
 }
 
+/** Asks the shard that also runs `broker.publish`. The statistics can show a subscription before that shard has it. */
 async function subscriptionsOf(site: RunningBroker, count: number): Promise<void> {
-  await poll("the subscription", async () => (await site.broker.stats()).gauges.subscriptions === count);
+  const args = { clientId: "device", after: null, limit: 10 };
+  await poll(
+    "the subscription",
+    async () => (await site.broker.call("clientSubscriptions", args))?.items.length === count,
+  );
 }
 
 const onlyNew = `async afterConnect({ client, sessionPresent }, broker) {
