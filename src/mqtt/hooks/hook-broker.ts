@@ -114,7 +114,10 @@ export interface HookBroker {
    * shard, or if its rights have to be looked up. `authorizePublish` hooks are not called.
    */
   mayPublish(clientId: string, topic: string, tenant?: TenantChoice): boolean | Promise<boolean>;
-  /** Subscribes a connected client, as if it had sent SUBSCRIBE; null if it is not connected. */
+  /**
+   * Subscribes a connected client, as if it had sent SUBSCRIBE; null if it is not connected. Like a SUBACK, the result
+   * waits until the subscription is stored, and messages from all shards and nodes reach it.
+   */
   subscribeClient(clientId: string, filter: string, options?: SubscribeOptions): Promise<ReasonCode | null>;
   /** Removes a subscription of a connected client; null if it is not connected. */
   unsubscribeClient(clientId: string, filter: string, tenant?: TenantChoice): Promise<ReasonCode | null>;

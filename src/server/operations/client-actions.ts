@@ -1,6 +1,13 @@
 import { disconnectClient, mayPublish, subscribeClient, unsubscribeClient } from "../../mqtt/connection/mod.ts";
 import type { DisconnectOptions, SubscribeOptions } from "../../mqtt/hooks/mod.ts";
-import { isTopicName, parseFilter, type Qos, ReasonCode, type SubscribeEntry } from "../../foundation/protocol/mod.ts";
+import {
+  isFailure,
+  isTopicName,
+  parseFilter,
+  type Qos,
+  ReasonCode,
+  type SubscribeEntry,
+} from "../../foundation/protocol/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import { sessionKeyOf } from "./tenants.ts";
@@ -30,16 +37,24 @@ export function disconnect(shard: OperationShard, args: DisconnectArgs): Promise
   return shard.act(null, () => (disconnectClient(shard.context, clientId, reasonCode, reason) ? true : null));
 }
 
-/** Subscribes a client as if it had sent SUBSCRIBE. Returns null if it is not connected to this shard. */
-export async function subscribe(shard: OperationShard, args: SubscribeArgs): Promise<ReasonCode | null> {
+/**
+ * Subscribes a client as if it had sent SUBSCRIBE. Like a SUBACK, the result waits until all shards route to the
+ * subscription, and a stored session has committed it. Returns null if the client is not connected to this shard.
+ */
+export function subscribe(shard: OperationShard, args: SubscribeArgs): Promise<ReasonCode | null> {
   const entry = subscribeEntry(args.filter, args.options);
   const clientId = sessionKeyOf(args);
   const { claims, sessions } = shard.context.dependencies;
-  const code = await shard.act(null, () => subscribeClient(shard.context, clientId, entry));
-  // As after a SUBACK, every message that any shard acknowledges from now on must reach a persistent session.
-  if ((code === 1 || code === 2) && sessions.get(clientId)?.persistent === true)
-    await claims?.announcements.confirmed();
-  return code;
+  return shard.act(null, async () => {
+    const isStored = sessions.get(clientId)?.persistent === true;
+    const code = subscribeClient(shard.context, clientId, entry);
+    if (code === null || isFailure(code)) return code;
+    const needsProof = isStored && code !== ReasonCode.success;
+    const propagated = needsProof ? claims?.announcements.confirmed() : claims?.announcements.propagated();
+    if (isStored) await shard.safe();
+    await propagated;
+    return code;
+  });
 }
 
 /** Removes a client's subscription. Returns null if the client is not connected to this shard. */
