@@ -59,7 +59,7 @@ export function subscribeClient(
   const ofLogin = context.loginSubscriptions.get(connection);
   const wanted = { ...entry, filter, isAssigned: ofLogin === undefined, isOfLogin: ofLogin !== undefined };
   const code = subscribe(connection, connection.session, wanted, 0);
-  if (code !== "unstored" && !isFailure(code)) ofLogin?.push(wanted);
+  if (code !== "unstored" && !isFailure(code)) ofLogin?.(wanted);
   connection.consumers?.start();
   if (connection.pendingRetained !== null) connection.pump();
   return code === "unstored" ? context.dependencies.journal.refusal : code;

@@ -153,8 +153,8 @@ export class ConnectionContext {
   waitingConnects = 0;
   /** The connections whose CONNECT has had to wait. */
   readonly arrivals: WeakMap<ClientWriter, Arrival> = new WeakMap();
-  /** While the `afterConnect` hooks of a connection run, the subscriptions that the broker has made for it. */
-  readonly loginSubscriptions: WeakMap<Connection, SubscribeEntry[]> = new WeakMap();
+  /** While the `afterConnect` hooks of a connection run, takes each subscription that the broker makes for it. */
+  readonly loginSubscriptions: WeakMap<Connection, (entry: SubscribeEntry) => void> = new WeakMap();
   /** The connections whose changed `origins` are about to be recorded. */
   readonly unrecordedOrigins: Set<Connection> = new Set();
   /** The connections with a SUBSCRIBE that waits for the store. */

@@ -427,7 +427,7 @@ function openSession(
   logConnected(connection, present);
   recordLogin(connection);
   // A hook that subscribes only new sessions has to make its subscriptions again too.
-  const hooks = notifyConnected(connection, session, isIntact && provisional === null);
+  const hooks = notifyConnected(connection, session, isIntact && provisional === null, provisional?.onSubscribed);
   if (!present) return;
   session.rewind();
   // The hooks may adopt subscriptions that the client has made.

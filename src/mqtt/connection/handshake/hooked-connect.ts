@@ -40,11 +40,15 @@ export interface ConnectHooks {
   readonly finished: Promise<boolean>;
 }
 
-/** Reports an accepted connection to the checks of its will and to the `afterConnect` hooks, if there are any. */
+/**
+ * Reports an accepted connection to the checks of its will and to the `afterConnect` hooks, if there are any.
+ * @param onSubscribed called with the subscriptions so far, after each subscription that the broker makes meanwhile
+ */
 export function notifyConnected(
   connection: Connection,
   session: Session,
   sessionPresent: boolean,
+  onSubscribed?: (subscriptions: readonly SubscribeEntry[]) => void,
 ): ConnectHooks | null {
   const { willChecks, loginSubscriptions, dependencies } = connection.context;
   const { hooks } = dependencies;
@@ -52,7 +56,10 @@ export function notifyConnected(
   if (hooks.afterConnect === null) return null;
   const subscriptions: SubscribeEntry[] = [];
   const running: Promise<boolean>[] = [];
-  loginSubscriptions.set(connection, subscriptions);
+  loginSubscriptions.set(connection, (entry) => {
+    subscriptions.push(entry);
+    onSubscribed?.(subscriptions);
+  });
   hooks.observe(hooks.afterConnect, { client: new ConnectedClient(connection), sessionPresent }, null, running);
   return { subscriptions, finished: finishHooks(connection, running) };
 }

@@ -4,9 +4,16 @@
 // loses only the subscriptions that they do not make. Because the hooks see a new session, they also reveal which
 // subscriptions of unknown origin are theirs.
 import { timedOut, within } from "../../../foundation/base/mod.ts";
-import { clientFields, type ConnackPacket, PacketType } from "../../../foundation/protocol/mod.ts";
+import {
+  clientFields,
+  type ConnackPacket,
+  PacketType,
+  parseFilter,
+  qualified,
+  type SubscribeEntry,
+} from "../../../foundation/protocol/mod.ts";
 import { encodeLastConnection } from "../../../storage/store/mod.ts";
-import type { DeniedFilter, OpenRequest, Session } from "../../session/mod.ts";
+import type { Arrival, DeniedFilter, OpenRequest, Session } from "../../session/mod.ts";
 import { dropWithdrawn, inheritedMessagesOf } from "../access/resume-rights.ts";
 import { guarded } from "../close.ts";
 import type { Connection } from "../connection.ts";
@@ -18,6 +25,7 @@ import { resumeReplays } from "../subscribe/lasting-replays.ts";
 import { settleOrigins } from "../subscribe/login-subscriptions.ts";
 import { subscribe } from "../subscribe/subscribe.ts";
 import type { ConnectHooks } from "./hooked-connect.ts";
+import { LoginMessages } from "./login-messages.ts";
 
 /** The interval at which unfinished hooks are checked for having made all subscriptions. */
 const checkMilliseconds = 5000;
@@ -30,6 +38,8 @@ export class ProvisionalResume {
   /** The commit that CONNACK waits for; infinite until the decision. */
   #ticket = Infinity;
   #isKept = false;
+  /** Null unless the session may still be replaced, and the hooks have made a subscription. */
+  #messages: LoginMessages | null = null;
 
   /** Holds back the CONNACK, and with it all other input and output. */
   constructor(connection: Connection, request: OpenRequest, denied: readonly DeniedFilter[], connack: ConnackPacket) {
@@ -55,11 +65,31 @@ export class ProvisionalResume {
     });
   }
 
+  /** Keeps the messages of the hooks' latest subscription for as long as the session may be replaced. */
+  readonly onSubscribed = (subscriptions: readonly SubscribeEntry[]): void => {
+    const { session, namespace } = this.#connection;
+    if (session === null || this.#ticket !== Infinity) return;
+    if (this.#missing({ subscriptions }).every(({ withdrawal }) => withdrawal !== undefined))
+      return void this.#takeMessages();
+    const target = parseFilter(subscriptions.at(-1)?.filter ?? "");
+    // The messages of a shared subscription belong to its group.
+    if (target?.shareName !== null) return;
+    const subscription = session.subscriptions.get({ ...target, filter: qualified(namespace?.tenant, target.filter) });
+    if (subscription !== null) (this.#messages ??= new LoginMessages(session)).follow(subscription);
+  };
+
+  #takeMessages(): readonly Arrival[] {
+    const messages = this.#messages?.close() ?? [];
+    this.#messages = null;
+    return messages;
+  }
+
   /** Keeps or replaces the session once the hooks have finished. If the connection ends first, the next one decides. */
   async decideAfter(hooks: ConnectHooks, session: Session): Promise<void> {
     const connection = this.#connection;
     const { loop, journal } = connection.context.dependencies;
     const haveSucceeded = await this.#awaitHooks(hooks, session);
+    const messages = this.#takeMessages();
     if (connection.session !== session) return;
     loop.wake();
     guarded(connection, () => {
@@ -71,14 +101,14 @@ export class ProvisionalResume {
       const missing = all.find(({ withdrawal }) => withdrawal === undefined);
       this.#isKept = missing === undefined;
       if (missing === undefined) this.#keep(session, all);
-      else this.#replace(session, hooks, missing);
+      else this.#replace(session, hooks, missing, messages);
       // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing.
       this.#ticket = journal.canCommit ? journal.pending : 0;
       connection.context.releaseAcksOf(connection);
     });
   }
 
-  #missing({ subscriptions }: ConnectHooks): DeniedFilter[] {
+  #missing({ subscriptions }: Pick<ConnectHooks, "subscriptions">): DeniedFilter[] {
     const made = new Set(subscriptions.map(({ filter }) => filter));
     return this.#denied.filter(({ filter }) => !made.has(filter));
   }
@@ -113,7 +143,12 @@ export class ProvisionalResume {
     resumeReplays(connection, session);
   }
 
-  #replace(session: Session, { subscriptions }: ConnectHooks, missing: DeniedFilter): void {
+  #replace(
+    session: Session,
+    { subscriptions }: ConnectHooks,
+    missing: DeniedFilter,
+    messages: readonly Arrival[],
+  ): void {
     const connection = this.#connection;
     for (const { filter } of subscriptions) unsubscribe(connection, session, filter);
     connection.live?.leave(session);
@@ -127,6 +162,8 @@ export class ProvisionalResume {
     });
     connection.open(renewed);
     for (const entry of subscriptions) subscribe(connection, renewed, entry, 0);
+    for (const { publication, subscription, retain } of messages)
+      renewed.deliver(publication, { ...subscription, subscriber: renewed }, retain);
     connection.consumers?.start();
   }
 }
