@@ -101,6 +101,7 @@ describe("two keys with one row", () => {
     ["on two topics", [], { at: "at" }, "b", [1, 1]],
     ["with the period in a text", [], { name: "'site ' + string(at)" }, "b", [1, 1]],
     ["after a select step", [{ select: { day: "at", window: "window" } }], { day: "day" }, "b", [1, 1]],
+    ["as a selected text", [{ select: { day: "string(at)", window: "window" } }], { day: "day" }, "b", [1, 1]],
     ["on one topic, without a period", [], { site: "'site'" }, "a", [1, 1]],
     ["unless the row has the latest result of any topic", [], { site: "'site'" }, "b", [2, 0]],
     ["unless the key is a column", [], { ...byTopic, name: "key" }, "a", [2, 0]],
@@ -129,6 +130,29 @@ describe("two keys with one row", () => {
     await setup.edit([...steps, passing], "payload.window").retryDeadLetters(1);
     assert.deepEqual(await outcomeOf(setup), ["1", 1]);
   });
+
+  it("keep the first result when an edit adds a column", async () => {
+    await using setup = flowOf(steps);
+    await sendAs(setup, "old", 1);
+    await setup.wait(70);
+    setup.sink = { ...upsertOf(byTopic), values: { ...byTopic, highest: "max(window)" } };
+    setup.edit(steps);
+    await sendAs(setup, "new", 2);
+    assert.deepEqual(await countsOf(setup), [1, 1]);
+  });
+
+  for (const [name, upsert, expected] of [
+    ["keep the first result", byTopic, [1, 1]],
+    ["have a row each if the tenant is a column", { ...byTopic, tenant: "tenant" }, [2, 0]],
+  ] as const) {
+    it(`of two tenants ${name}`, async () => {
+      await using setup = flowOf(steps, upsert);
+      const payload = JSON.stringify({ device: "x", time: 1 });
+      for (const tenant of ["north", "south"]) void setup.broker.actions.publish({ topic: "a", payload, tenant });
+      await setup.wait(0);
+      assert.deepEqual(await countsOf(setup), expected);
+    });
+  }
 
   it("get both rows from a retry, once the key is a column", async () => {
     await using setup = flowOf(steps);

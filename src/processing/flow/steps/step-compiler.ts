@@ -21,11 +21,11 @@ import { SilenceStep, silenceVariables } from "../windows/silence-step.ts";
 import { WindowStep } from "../windows/window-step.ts";
 import { WindowTable } from "../windows/window-table.ts";
 import { DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
+import { DependentNames } from "./dependent-names.ts";
 import { unavailableNames } from "./flow-names.ts";
 import { ElementNames, metricPartsMax, partsMax } from "./for-each-step.ts";
 import { ModelStep } from "./model-step.ts";
 import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
-import { NumberedNames } from "./numbered-names.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
 
@@ -89,9 +89,10 @@ export class StepCompiler {
   /** The step on whose window the variables depend. `payload` says what has last replaced the payload. */
   #windowed: { readonly step: WindowStep; readonly payload: "reading" | "window" | "select" } | null = null;
   #position = 0;
-  readonly #numbered = new NumberedNames();
+  /** A row whose key contains the message number is never replaced. */
+  readonly #numbered = new DependentNames("id");
   /** The latest time window. See `RowLayout.mayCombine`. */
-  #lastTimeWindow: { readonly step: WindowStep; mayCombine: boolean } | null = null;
+  #lastTimeWindow: { readonly step: WindowStep; readonly timed: DependentNames; mayCombine: boolean } | null = null;
   /** The first time window, until a `select` replaces its readings. */
   #totals: RunningTotals | null = null;
   #replacesRows = true;
@@ -160,7 +161,8 @@ export class StepCompiler {
     const last = this.#lastTimeWindow;
     const owners = last?.step.rowOwners;
     if (!rowKey || !owners || isNumbered) return { fields, claim: () => true };
-    const layout = { ...rowKey, fields, mayCombine: last.mayCombine };
+    const readsTime = rowKey.columns.some((column) => last.timed.isInColumn(column, fields));
+    const layout = { ...rowKey, fields, readsTime, mayCombine: last.mayCombine };
     return { fields, claim: (message, values) => owners.claim(message, values, layout) };
   }
 
@@ -188,7 +190,7 @@ export class StepCompiler {
     // A correction replaces a reading of a further time window, which therefore needs all its readings.
     if (this.#lastTimeWindow !== null) window.totals.disable();
     this.#totals = window.totals;
-    this.#lastTimeWindow = { step: window, mayCombine: false };
+    this.#lastTimeWindow = { step: window, timed: new DependentNames("at"), mayCombine: false };
     this.#kept = ["at", "key"];
     this.#model = null;
     this.#define(...this.#kept, "window");
@@ -226,6 +228,7 @@ export class StepCompiler {
     const fields = this.#fields(place, texts);
     this.#windowed?.step.check.addSelect(fields);
     this.#numbered.select(fields);
+    this.#lastTimeWindow?.timed.select(fields);
     this.#totals = null;
     this.#model = null;
     this.#windowed &&= { step: this.#windowed.step, payload: "select" };

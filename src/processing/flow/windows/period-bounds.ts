@@ -5,6 +5,7 @@ const hourMilliseconds = 3_600_000;
 /** Divides time into the periods of a window. Times are in milliseconds since 1970. */
 export class PeriodBounds {
   readonly milliseconds: number;
+  readonly zone: string;
   readonly #zone: TimeZone;
   /** The last result. Looking up an offset is slow. */
   #last: readonly [start: number, end: number] = [0, 0];
@@ -13,6 +14,7 @@ export class PeriodBounds {
   /** @throws TypeError if the zone is unknown */
   constructor(milliseconds: number, zone = "+00:00") {
     this.milliseconds = milliseconds;
+    this.zone = zone;
     try {
       this.#zone = new TimeZone(zone);
     } catch (error) {

@@ -13,6 +13,7 @@ import { withSummary } from "../../../foundation/base/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { type ClosedWindow, headOf, idOfHead, senderOf, withSender } from "./closed-window.ts";
+import { EarlierZones } from "./earlier-zones.ts";
 import { ForgottenKeys } from "./forgotten-keys.ts";
 import { mergedPeriods, readingsOf } from "./merged-periods.ts";
 import type { PeriodBounds } from "./period-bounds.ts";
@@ -93,6 +94,7 @@ const typicalPeriodsBytes = 700;
 export class TimeWindows implements WindowKind<Periods> {
   readonly step: StepWindows<Periods>;
   readonly forgotten: ForgottenKeys;
+  readonly zones: EarlierZones;
   readonly #table: WindowTable;
   readonly #options: TimeWindowOptions;
   readonly #closed: ClosedWindow[] = [];
@@ -112,6 +114,7 @@ export class TimeWindows implements WindowKind<Periods> {
     // Each window has its own key and bounds, so it outlasts any edit of the step.
     this.step = table.addStep(timeStepName, { bytesMax, idsMax, idleMillisecondsMax }, this);
     this.forgotten = new ForgottenKeys(table, bytesMax, bounds);
+    this.zones = new EarlierZones(table, bounds);
   }
 
   /** No window closes by itself before this time, in milliseconds since 1970. */
@@ -210,8 +213,7 @@ export class TimeWindows implements WindowKind<Periods> {
     if (own === undefined && content?.isFinal(time) === true) return "late";
     if (known !== undefined && !this.#makeRoom(known, own, value))
       throw withSummary(new TypeError("its window is full; keep less of each reading with the window's value"));
-    const around = this.#options.bounds.around(time);
-    const [start, end] = own === undefined ? (content?.fit(around, time) ?? around) : [own.start, own.end];
+    const [start, end] = own === undefined ? this.#newPeriod(content, time) : [own.start, own.end];
     const changes: PeriodChange[] = known === undefined ? [...(content?.finalChanges() ?? [])] : [];
     const replaced =
       own !== undefined && identity?.kind === "result" && !this.#options.appends()
@@ -251,6 +253,13 @@ export class TimeWindows implements WindowKind<Periods> {
     const late = this.#lateInMoves;
     this.#lateInMoves = 0;
     return late;
+  }
+
+  /** The bounds of a new window, which overlaps no window from before an edit. */
+  #newPeriod(content: Periods | undefined, time: number): readonly [start: number, end: number] {
+    const around = this.periodAround(time);
+    const fitted = content?.fit(around, time) ?? around;
+    return fitted[0] === around[0] ? fitted : (content?.fit(this.zones.extended(fitted), time) ?? fitted);
   }
 
   /** The broker's time at which a window closes if it gets no further reading. */
@@ -318,7 +327,8 @@ export class TimeWindows implements WindowKind<Periods> {
     const period = window.content.find(time);
     if (period?.isOpen !== true || time <= period.time) return;
     const [, end] = this.#options.bounds.around(period.time);
-    if (end < period.end) this.#table.change(window, [["open", period.start, end - period.start, period.head]]);
+    if (end >= period.end || this.zones.boundsOf(period.start) !== this.#options.bounds) return;
+    this.#table.change(window, [["open", period.start, end - period.start, period.head]]);
   }
 
   /** Returns false if the reading does not fit. @param own the window that the reading will enter */
@@ -357,7 +367,7 @@ export class TimeWindows implements WindowKind<Periods> {
 
   /** @param field `late` makes a dead letter of the result */
   #emit({ key }: Window<Periods>, period: Period, field: "window" | "late" = "window"): void {
-    const { bounds, position } = this.#options;
+    const [{ position }, bounds] = [this.#options, this.zones.boundsOf(period.start)];
     const { head, totals } = period;
     // A folded window has no record of which readings are new.
     const isPartial = this.#options.appends() && totals === null;

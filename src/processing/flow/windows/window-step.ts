@@ -138,7 +138,7 @@ export class WindowStep {
     let late = timed.reduce((sum, windows) => sum + windows.takeLate(), 0);
     let [duplicates, uncompared] = [0, 0];
     for (const step of steps) {
-      step.#keyVersions?.open();
+      step.#open();
       step.#advanceTo(Infinity);
       step.#batch = [];
       late += step.#late;
@@ -162,7 +162,7 @@ export class WindowStep {
   }
 
   beginBatch(batch: readonly BatchMessage[]): void {
-    this.#keyVersions?.open();
+    this.#open();
     this.check.beginBatch();
     this.#batch = batch;
     this.#deletions = batch.flatMap(({ publication }, place) => {
@@ -223,6 +223,12 @@ export class WindowStep {
     return this.#windows.step;
   }
 
+  /** Reads what earlier versions of the step have stored. */
+  #open(): void {
+    this.#keyVersions?.open();
+    if (this.#windows instanceof TimeWindows) this.#windows.zones.open();
+  }
+
   /** The key of a reading's window, and the `number` of that window. */
   #placeOf(message: StepMessage, retry: RetryPoint | undefined): Pick<Window, "key" | "number"> {
     const versions = this.#keyVersions;
@@ -240,7 +246,6 @@ export class WindowStep {
       this.#table.forgetTenant(this.#step, tenant);
       const records = this.#windows instanceof TimeWindows ? this.#windows.forgotten.step : this.#windows.batchIds;
       this.#table.forgetTenant(records, tenant);
-      if (this.rowOwners !== null) this.#table.forgetTenant(this.rowOwners.step, tenant);
     }
   }
 
@@ -313,7 +318,9 @@ export class WindowStep {
 /** Adds `WindowResult.window` to the message of a closed window. */
 function withWindow(message: StepMessage, key: unknown): StepMessage {
   const { source, tenant, names } = message;
-  const window = [qualified(tenant, JSON.stringify(plainValue(key))), timeOf(message), digestOf(names.topic)] as const;
+  const text = qualified(tenant, JSON.stringify(plainValue(key)));
+  // The record of a row outlasts the deletion of a tenant, so it must not name the tenant's devices.
+  const window = [tenant === undefined ? text : `#${digestOf(text)}`, timeOf(message), digestOf(names.topic)] as const;
   return message.withVariables({}, { ...source, result: source.result && { ...source.result, window } });
 }
 
