@@ -22,6 +22,7 @@ export function dirtyReadings(seed: number, devices: number, minutes: number): D
     // An offline device sends all its readings at the end.
     const backlog = happens(2) ? rounds.at(-1) : undefined;
     let seq = 0;
+    let followsNumber = false;
     for (const [index, round] of rounds.entries()) {
       if (happens(3)) continue;
       if (happens(5)) seq = 0;
@@ -29,10 +30,14 @@ export function dirtyReadings(seed: number, devices: number, minutes: number): D
       let celsius: unknown = (random.below(1200) - 200) / 10;
       if (happens(5.6)) celsius = null;
       else if (happens(1)) celsius = [String(celsius), "error", true, undefined, [celsius]][random.below(5)];
+      // Aggregates accept lists, so a list is only invalid after a number.
+      if (Array.isArray(celsius) && !followsNumber) celsius = "error";
+      followsNumber = typeof celsius === "number";
       const payload = JSON.stringify({ seq: seq++, time, celsius });
       for (let copies = happens(2) ? 2 : 1; copies > 0; copies--) (backlog ?? round).push([device, payload]);
       const key = `${device} ${time - (time % 60)}`;
       if (typeof celsius === "number") expected.set(key, [...(expected.get(key) ?? []), celsius]);
+      else if (celsius === null) expected.set(key, expected.get(key) ?? []);
     }
   }
   return { rounds, expected };

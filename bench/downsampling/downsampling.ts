@@ -59,7 +59,8 @@ const stepsOf = {
 };
 
 function filesOf({ port }: Postgresql, table: string, steps: keyof typeof stepsOf): FlowFiles {
-  const figures = { min: "min(window)", mean: "mean(window)", max: "max(window)", count: "size(window)" };
+  const count = "size(window.filter(x, x != null))";
+  const figures = { min: "min(window)", mean: "mean(window)", max: "max(window)", count };
   const to = { connection: "db", table, create: true, values: { device: "levels[1]", at: "at", ...figures } };
   return {
     "connections/db.yaml": JSON.stringify({
@@ -139,6 +140,7 @@ async function replay(database: Postgresql, name: string): Promise<void> {
 }
 
 function isEqual(row: Readonly<Record<string, unknown>>, values: readonly number[] = []): boolean {
+  if (values.length === 0) return row["mean"] === null && Number(row["count"]) === 0;
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
   const figures = { min: Math.min(...values), mean, max: Math.max(...values), count: values.length };
   return Object.entries(figures).every(([column, figure]) => Math.abs(Number(row[column]) - figure) < 1e-9);
