@@ -39,7 +39,7 @@ export interface WindowResult {
   readonly firstId: number | bigint;
   /** The `modules` of the retry point after the window's step. */
   readonly position: number;
-  /** The key and the start of the window, and a digest of its topic. Present once the result has left the step. */
+  /** Identifies the window for `RowOwners`. The topic is a digest. Present once the result has left its step. */
   readonly window?: readonly [key: string, start: number, topic: string];
 }
 

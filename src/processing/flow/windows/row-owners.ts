@@ -1,6 +1,6 @@
-// A sink that replaces rows identifies them by its own columns, which need not include a window's key. Two keys may then
-// have the same row in one period: after an edit, when a device reports under another key, or when the columns are too
-// few. The first result gets the row, and the result of another key is rejected, because it would delete readings.
+// A sink that replaces rows identifies them by its own columns, which need not include a window's key. Two keys may
+// then have the same row in one period: after an edit, when a device reports under another key, or when the columns are
+// too few. The first result gets the row, and the result of another key is rejected, because it would delete readings.
 import { isObject } from "../../../foundation/base/mod.ts";
 import { type MessageNames, plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
@@ -13,7 +13,7 @@ import type { StepWindows, WindowTable } from "./window-table.ts";
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** A key, the starts of the first and the last period in which it has written a row, and see {@link Row.readings}. */
+/** A key, the starts of the first and the last period in which it has written a row, and its {@link Row.readings}. */
 type Owner = readonly [key: string, first: number, last: number, readings: readonly string[] | null];
 
 /** A row, independently of its period. */
