@@ -6,15 +6,21 @@ import type { IncomingHttpHeaders } from "node:http";
 import net from "node:net";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { createWebSocketStream, type VerifyClientCallbackSync, WebSocketServer } from "ws";
+import { createWebSocketStream, type VerifyClientCallbackAsync, WebSocketServer } from "ws";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { temporaryFolder } from "../../kit/mod.ts";
 import { BridgeSite, mosquitto, reader, sink, take, until } from "./bridge-site.ts";
 
-/** A WebSocket proxy in front of a broker. It responds with 401 unless the handshake has the bearer token. */
-async function startGateway({ port }: { readonly port: number }, token: string) {
+/**
+ * A WebSocket proxy in front of a broker. It responds with 401 unless the handshake has the bearer token.
+ * @param beforeRejecting delays that response
+ */
+async function startGateway({ port }: { readonly port: number }, token: string, beforeRejecting = async () => {}) {
   const accepted: IncomingHttpHeaders[] = [];
-  const verifyClient: VerifyClientCallbackSync = ({ req }) => req.headers.authorization === `Bearer ${token}`;
+  const verifyClient: VerifyClientCallbackAsync = ({ req }, respond) => {
+    if (req.headers.authorization === `Bearer ${token}`) respond(true);
+    else void beforeRejecting().then(() => respond(false));
+  };
   const server = new WebSocketServer({ host: "127.0.0.1", port: 0, verifyClient });
   server.on("connection", (socket, { headers }) => {
     accepted.push(headers);
@@ -67,6 +73,26 @@ describe("the headers of a WebSocket connection", () => {
       assert.doesNotMatch(JSON.stringify([status, await site.running.logged()]), /(?:expired|renewed)-secret/);
     });
   }
+
+  it("are read again at once if the flow is resumed during a handshake with the expired token", async () => {
+    await using remote = await mosquitto();
+    const [asked, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    using gateway = await startGateway(remote, "renewed", () => {
+      asked.resolve();
+      return resumed.promise;
+    });
+    const file = join(temporaryFolder("secret"), "token");
+    writeFileSync(file, "expired");
+    const headers = { authorization: `Bearer \${file:${file}}` };
+    const connection = { url: gateway.url, remote_client_id: "plant1", headers };
+    await using site = await BridgeSite.started(connection, { out: sink("up") });
+    await asked.promise;
+    writeFileSync(file, "renewed");
+    await site.running.broker.call("setFlowPaused", { flow: "out", paused: false });
+    resumed.resolve();
+    await site.logs("bridge connected");
+    assert.equal(gateway.accepted.length, 1);
+  });
 
   it("are masked in the API", async () => {
     const { folder } = new BridgeSite({ url: "ws://127.0.0.1:1", headers: { cookie: "literal-secret" } }, {});

@@ -96,6 +96,8 @@ export class Bridge {
   /** Ends the backoff, or makes an open connection update its subscriptions. */
   #wake: () => void = () => {};
   #isOutdated = false;
+  /** True if {@link Bridge.tryNow} was called during the current attempt, which may have used older secrets. */
+  #isRetryWanted = false;
   /** The last pending probe; null if there is none. */
   #probing: Promise<unknown> | null = null;
   /** True if a probe has caused the last disconnect. */
@@ -126,6 +128,7 @@ export class Bridge {
 
   /** Skips the backoff of the connection and of rejected subscriptions. */
   tryNow(): void {
+    this.#isRetryWanted = this.#connection === null;
     this.#subscriptions.retryRejected();
     this.subscribe(this.#filters);
   }
@@ -206,9 +209,11 @@ export class Bridge {
     let failures = 0;
     while (!this.#isClosed) {
       let since = Infinity;
+      this.#isRetryWanted = false;
       try {
         const connection = await this.#connect("dial");
         since = clock.now();
+        this.#isRetryWanted = false;
         const primary = await this.#serve(connection, null);
         if (primary !== null) await this.#serve(primary, connection);
       } catch (error) {
@@ -225,7 +230,7 @@ export class Bridge {
           error: text,
           nextTryMilliseconds: delay,
         });
-        if (this.#waiting.size === 0) await this.#sleep(delay);
+        if (this.#waiting.size === 0 && !this.#isRetryWanted) await this.#sleep(delay);
       }
       this.#connection = null;
     }
