@@ -11,8 +11,8 @@ import { reportUnapplied } from "../files/cluster-changes.ts";
 import type { ConfiguredFiles } from "../files/configured-files.ts";
 import { Problem } from "../problem.ts";
 
-/** A flow finishes its writes, and in a cluster it may also change nodes. */
-const waiting = { attempts: 300, milliseconds: 100 } as const;
+/** A flow finishes its writes, by default within about a minute, and in a cluster it may also change nodes. */
+const waiting = { attempts: 750, milliseconds: 100 } as const;
 
 /** Registers the route that renames a flow. */
 export function addFlowRenameRoute(api: FastifyInstance, files: ConfiguredFiles): void {

@@ -33,6 +33,9 @@ export interface FlowLifecycleDependencies extends FlowsDependencies {
   readonly onChanged: () => void;
 }
 
+/** How long a shutdown waits for in-flight writes. */
+const shutdownMilliseconds = 2000;
+
 /** Opens and closes flows on the flow thread, passes the thread's results to them, and restarts them after a crash. */
 export class FlowLifecycle {
   readonly pauses: StoredPauses;
@@ -149,13 +152,13 @@ export class FlowLifecycle {
     logger.info("flow started", { flow: name, ...(connection === "" ? {} : { connection }) });
   }
 
-  close(name: string, milliseconds?: number): void {
+  close(name: string): void {
     const open = this.#flows.running(name);
     if (open === undefined) return this.#flows.setNext(name, null);
     const { number, flow } = open;
     this.#flows.update(name, { phase: { kind: "closing", open, next: null } });
     this.storePause(flow);
-    flow.finish(() => this.#thread.post({ kind: "close", flow: number }), milliseconds);
+    flow.finish(() => this.#thread.post({ kind: "close", flow: number }));
   }
 
   isClosing(name: string): boolean {
@@ -186,7 +189,7 @@ export class FlowLifecycle {
     for (const { flow } of this.#flows.all("running")) this.storePause(flow);
     this.#stopping = true;
     const flows = this.#flows.all("running").map(({ flow }) => flow);
-    await Promise.all(flows.map((flow) => new Promise<void>((end) => flow.finish(end))));
+    await Promise.all(flows.map((flow) => new Promise<void>((end) => flow.finish(end, shutdownMilliseconds))));
     for (const { flow } of this.#flows.all("closing")) flow.close();
     this.#flows.stopAll();
     // A source acknowledges its stored messages before the thread ends. A failing store does not complete its commits.

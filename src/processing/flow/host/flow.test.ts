@@ -60,6 +60,20 @@ describe("a flow", () => {
     assert.equal(flow.read().queuedMessages, 500);
   });
 
+  for (const [seconds, isClosed] of [
+    [59, false],
+    [62, true],
+  ] as const) {
+    it(`${isClosed ? "abandons" : "waits for"} writes that take ${seconds} s when it is replaced`, async () => {
+      await using running = new TestFlow();
+      await running.publish(1, "x");
+      let closed = false;
+      running.flow.finish(() => (closed = true));
+      await running.broker.advance(seconds);
+      assert.equal(closed, isClosed);
+    });
+  }
+
   for (const [wait, batches] of [
     [{}, [1, 4, 1]],
     [{ isWaitStated: true }, [4]],

@@ -79,9 +79,6 @@ export interface FlowDependencies extends WindowDependencies, SilenceDependencie
   readonly logger: Logger;
 }
 
-/** How long a closing flow waits for in-flight writes. */
-const finishMilliseconds = 2000;
-
 /** The shard side of a flow: a local client that acknowledges messages once the sink has stored them. */
 export class Flow implements WaitingFlow {
   readonly definition: FlowDefinition;
@@ -472,8 +469,11 @@ export class Flow implements WaitingFlow {
     this.#client.subscribe(cursorFiltersOf(this.#client.session));
   }
 
-  /** Closes the flow after its in-flight writes, which would otherwise be repeated. Then calls `then`. */
-  finish(then: () => void, milliseconds: number = finishMilliseconds): void {
+  /**
+   * Closes the flow after its in-flight writes, which would otherwise be repeated. Then calls `then`.
+   * @param milliseconds the longest wait; by default, enough for the current write and the prepared batch
+   */
+  finish(then: () => void, milliseconds: number = (2 * this.definition.timeout_seconds + 1) * 1000): void {
     const isWriting = this.#batches.inFlight > 0 && this.#update.state === "running";
     this.#pause.close();
     this.source?.pause();

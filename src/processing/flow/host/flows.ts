@@ -486,14 +486,11 @@ export class Flows {
       .filter((name) => !names.has(name) && !problems.has(name));
     for (const definition of flows) this.#lifecycle.open(definition);
     for (const name of removed) {
-      if (share?.isElsewhere(name) === true) {
-        // The next node would repeat a write that is cut off, so wait for the sink's timeout.
-        this.#lifecycle.close(name, ((this.get(name)?.definition.timeout_seconds ?? 0) + 1) * 1000);
-        continue;
+      if (share?.isElsewhere(name) !== true) {
+        // In the turn in which a renamed flow subscribes, so that each message is in exactly one of the two queues.
+        this.get(name)?.unsubscribe();
+        this.#flows.update(name, { suspended: null });
       }
-      // In the same turn in which a renamed flow subscribes, so that each message is in exactly one of the two queues.
-      this.get(name)?.unsubscribe();
-      this.#flows.update(name, { suspended: null });
       this.#lifecycle.close(name);
     }
     if (share === undefined) this.#lifecycle.pauses.keep((name) => names.has(name) || problems.has(name));
@@ -554,7 +551,7 @@ export class Flows {
     if (kind !== "none") return { ok: false, error: `${name} is not orphaned; remove or rename its file first` };
     if (!this.#inactive.has(name)) return null;
     if (this.#dependencies.sessions.get(`$flow/${name}`)?.online === true) {
-      return { ok: false, error: `${name} is finishing its last write; try again in two seconds` };
+      return { ok: false, error: `${name} is finishing its last write; try again` };
     }
     return { ok: true, isComplete: true, ...this.#inactive.countsOf(name) };
   }
