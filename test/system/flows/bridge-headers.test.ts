@@ -74,7 +74,7 @@ describe("the headers of a WebSocket connection", () => {
     });
   }
 
-  it("are read again at once if the flow is resumed during a handshake with the expired token", async () => {
+  it("are read again immediately if the flow is resumed during a handshake with the expired token", async () => {
     await using remote = await mosquitto();
     const [asked, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     using gateway = await startGateway(remote, "renewed", () => {

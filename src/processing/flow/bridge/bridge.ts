@@ -96,8 +96,8 @@ export class Bridge {
   /** Ends the backoff, or makes an open connection update its subscriptions. */
   #wake: () => void = () => {};
   #isOutdated = false;
-  /** True if {@link Bridge.tryNow} was called during the current attempt, which may have used older secrets. */
-  #isRetryWanted = false;
+  /** Calls of {@link Bridge.tryNow} without a connection. An attempt that began earlier may have used older secrets. */
+  #retryRequests = 0;
   /** The last pending probe; null if there is none. */
   #probing: Promise<unknown> | null = null;
   /** True if a probe has caused the last disconnect. */
@@ -128,7 +128,7 @@ export class Bridge {
 
   /** Skips the backoff of the connection and of rejected subscriptions. */
   tryNow(): void {
-    this.#isRetryWanted = this.#connection === null;
+    if (this.#connection === null) this.#retryRequests++;
     this.#subscriptions.retryRejected();
     this.subscribe(this.#filters);
   }
@@ -209,11 +209,10 @@ export class Bridge {
     let failures = 0;
     while (!this.#isClosed) {
       let since = Infinity;
-      this.#isRetryWanted = false;
+      const retryRequests = this.#retryRequests;
       try {
         const connection = await this.#connect("dial");
         since = clock.now();
-        this.#isRetryWanted = false;
         const primary = await this.#serve(connection, null);
         if (primary !== null) await this.#serve(primary, connection);
       } catch (error) {
@@ -230,7 +229,7 @@ export class Bridge {
           error: text,
           nextTryMilliseconds: delay,
         });
-        if (this.#waiting.size === 0 && !this.#isRetryWanted) await this.#sleep(delay);
+        if (this.#waiting.size === 0 && this.#retryRequests === retryRequests) await this.#sleep(delay);
       }
       this.#connection = null;
     }
