@@ -148,7 +148,8 @@ for (const shards of [1, 2]) {
     for (let number = 0; number < count; number++) {
       assert.equal((await subscriber.receive({ within: 30_000 })).topic, `due/${number}`);
     }
-    await recovers(running);
+    // Each due message is written again, so the last ones can fill the disk once more until the next checkpoint.
+    await eventually(() => recovers(running));
   });
 
   scenario(`a full store recovers when the large one of two queues is fetched (shards: ${shards})`, async () => {
