@@ -32,6 +32,22 @@ async function fill(publisher: RawClient, topicOf: (number: number) => string, r
   }
 }
 
+/**
+ * Exceeds `max_store_bytes` with retained messages alone. A message that crosses shards briefly counts twice, so an
+ * earlier refusal does not show that the store stays full.
+ */
+async function fillWithRetained(publisher: RawClient): Promise<void> {
+  const payload = randomBytes(100_000);
+  const count = Math.ceil(max_store_bytes / payload.length);
+  for (let number = 0; number < count; number++) {
+    await eventually(async () => {
+      const { reasonCode } = await publisher.publishAcked(`kept/${number}`, payload, { qos: 1, retain: true });
+      assert.notEqual(reasonCode, 0x97);
+    });
+  }
+  await fill(publisher, (number) => `kept/${count + number}`, true);
+}
+
 async function goOffline(running: RunningBroker, clientId: string, filter = clientId): Promise<void> {
   const client = await RawClient.connected(running, 5, persistent(5, clientId));
   await client.subscribe(filter, { qos: 1 });
@@ -69,7 +85,7 @@ for (const shards of [1, 2]) {
     );
     for (const client of clients) await client.subscribe("live", { qos: 1 });
     const publisher = await RawClient.connected(running, 5);
-    await fill(publisher, (number) => `kept/${number}`, true);
+    await fillWithRetained(publisher);
     const packetIds = Array.from({ length: 200 }, (_, number) => publisher.publish("live", `${number}`, { qos: 1 }));
     for (const number of packetIds.keys()) {
       for (const client of clients) assert.equal(String((await client.receive()).payload), `${number}`);
@@ -80,7 +96,7 @@ for (const shards of [1, 2]) {
   scenario(`a full store delivers a retained QoS 0 message, but not a refused one (shards: ${shards})`, async () => {
     await using running = await start();
     const publisher = await RawClient.connected(running, 5);
-    await fill(publisher, (number) => `kept/${number}`, true);
+    await fillWithRetained(publisher);
     const watchers = await Promise.all([1, 2, 3, 4].map(() => RawClient.connected(running, 5)));
     for (const watcher of watchers) await watcher.subscribe("live");
     assert.equal((await publisher.publishAcked("live", "refused", { qos: 1, retain: true })).reasonCode, 0x97);
@@ -95,7 +111,7 @@ for (const shards of [1, 2]) {
     await using running = await start();
     const lamp = await RawClient.connected(running, 5);
     await lamp.publishAcked("lamp", "ON", { retain: true });
-    await fill(lamp, (number) => `kept/${number}`, true);
+    await fillWithRetained(lamp);
     // Together, these changes exceed the bound for growth.
     for (let count = 0; count < 200; count++)
       for (const value of ["x".repeat(2000), "ON"]) lamp.publish("lamp", value, { retain: true });
@@ -108,7 +124,7 @@ for (const shards of [1, 2]) {
     await using running = await start();
     const client = await RawClient.connected(running, 5);
     for (let number = 0; number < 200; number++) client.publish(`state/${number}`, "ON", { retain: true });
-    await fill(client, (number) => `kept/${number}`, true);
+    await fillWithRetained(client);
     const grows = async (number: number, bytes: number): Promise<boolean> =>
       (await client.publishAcked(`state/${number}`, "x".repeat(bytes), { retain: true })).reasonCode < 0x80;
     let grown = 0;
