@@ -180,12 +180,12 @@ describe("two keys with one row", () => {
     assert.deepEqual(await outcomeOf(setup), ["1 121,122 181 61,62", 0]);
   });
 
-  for (const [keys, key, deadLetters] of [
-    [16, "key 0", 0],
-    [17, "key 0", 1],
-    [17, "further", 1],
+  for (const [key, deadLetters] of [
+    ["key 0", 0],
+    ["further", 1],
   ] as const) {
-    it(`correct the first row of ${keys} keys only if that key is among the latest 16: ${key}`, async () => {
+    it(`correct the first row of 40 keys only with its own key: ${key}`, async () => {
+      const keys = 40;
       await using setup = flowOf(steps);
       for (let index = 0; index < keys; index++) {
         await sendAs(setup, `key ${index}`, 60 * index);

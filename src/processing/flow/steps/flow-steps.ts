@@ -32,7 +32,6 @@ import { timeFromStored } from "./stored-time.ts";
 import { isMissingKey, problemIn, type Unparsable } from "./unparsable.ts";
 import { removedPosition } from "../windows/closed-window.ts";
 import { RemovedWindows } from "../windows/removed-windows.ts";
-import { rowOfOtherKey } from "../windows/row-owners.ts";
 import type { SilenceStep } from "../windows/silence-step.ts";
 import { type WindowOutcome, WindowStep } from "../windows/window-step.ts";
 import type { WindowTable } from "../windows/window-table.ts";
@@ -226,8 +225,12 @@ export class FlowSteps {
     const rows = new Map<Row, number>();
     for (const message of this.#sliceOf(messages, this.#steps.length, run)) {
       const values = evaluated(this.#target.fields, message.names);
-      if (values instanceof Failure) failures.push({ ...values.of(message), step: "an expression in `to`" });
-      else if (!this.#target.claim(message, values)) failures.push({ message, step: "window", reason: rowOfOtherKey });
+      if (values instanceof Failure) {
+        failures.push({ ...values.of(message), step: "an expression in `to`" });
+        continue;
+      }
+      const reason = this.#target.claim(message, values);
+      if (reason !== null) failures.push({ message, step: "window", reason });
       else rows.set(new StepRow(message, values, run.batch[message.source.place]), message.source.place);
     }
     const next = deferred.length === 0 ? null : this.#continuationOf(run);

@@ -51,8 +51,8 @@ export type Step = { readonly place: string } & (
 /** The expressions of a flow's sink. */
 export interface Target {
   readonly fields: Fields;
-  /** See `RowOwners.claim`. */
-  readonly claim: (message: StepMessage, values: Readonly<Record<string, unknown>>) => boolean;
+  /** See `RowOwners.claimsFor`. */
+  readonly claim: (message: StepMessage, values: Readonly<Record<string, unknown>>) => string | null;
 }
 
 /** State that modules hand over to the next version of their flow, keyed by module kind and ordinal. */
@@ -160,10 +160,10 @@ export class StepCompiler {
     this.#replacesRows = rowKey !== null && !isNumbered;
     const last = this.#lastTimeWindow;
     const owners = last?.step.rowOwners;
-    if (!rowKey || !owners || isNumbered) return { fields, claim: () => true };
+    if (!rowKey || !owners || isNumbered) return { fields, claim: () => null };
     const readsTime = rowKey.columns.some((column) => last.timed.isInColumn(column, fields));
     const layout = { ...rowKey, fields, readsTime, mayCombine: last.mayCombine };
-    return { fields, claim: (message, values) => owners.claim(message, values, layout) };
+    return { fields, claim: owners.claimsFor(layout) };
   }
 
   #fields(place: string, texts: Readonly<Record<string, ExpressionText>>): Fields {

@@ -2,26 +2,24 @@
 // then have the same row in one period: after an edit, when a device reports under another key, or when the columns are
 // too few. The first result gets the row, and the result of another key is rejected, because it would delete readings.
 import { isObject } from "../../../foundation/base/mod.ts";
+import { qualified } from "../../../foundation/protocol/mod.ts";
 import { type MessageNames, plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
 import type { Fields } from "../steps/step-compiler.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { digestOf } from "./recent-ids.ts";
+import { type Claim, RowClaims } from "./row-claims.ts";
 import type { TimeWindows } from "./time-windows.ts";
-import { LastReadings } from "./window-content.ts";
-import type { StepWindows, WindowTable } from "./window-table.ts";
+import type { WindowTable } from "./window-table.ts";
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** A key, the starts of the first and the last period in which it has written a row, and its {@link Row.readings}. */
-type Owner = readonly [key: string, first: number, last: number, readings: readonly string[] | null];
-
 /** A row, independently of its period. */
 interface Row {
-  readonly identity: unknown;
+  /** The values of the row key. */
+  readonly texts: readonly string[];
   readonly hasPeriod: boolean;
-  /** The columns that a result writes, except those that only describe the device. Null: it writes all columns. */
-  readonly readings: readonly string[] | null;
+  readonly readings: Claim["readings"];
 }
 
 /** How the results of a flow's last time window become rows. */
@@ -34,15 +32,16 @@ export interface RowLayout extends RowKey {
   readonly mayCombine: boolean;
 }
 
+const cure = "add key, and any tenant, to the upsert or the tags, and retry";
+
 /** Why a result is rejected. */
-export const rowOfOtherKey =
-  "window: another key has the row of this period; add key, and any tenant, to the upsert or the tags, and retry";
+const refusals = {
+  taken: `window: another key has the row of this period; ${cure}`,
+  unknown: `window: max_bytes is too low to tell whether another key has the row of this period; ${cure}`,
+} as const;
 
-/** A row remembers this many keys, the latest first. No key may write it in the periods of earlier keys. */
-const ownersMax = 16;
-
-/** Stands for the earlier keys of a row. It is not JSON, so it is not the key of a device. */
-const earlierKeys = "";
+/** Equal digests of different layouts would only reject more results after claims have been forgotten. */
+const layoutCharacters = 3;
 
 /** Replaces `at` in the columns of a row, so that the rows of a device share one record. */
 const fixedTime = new Date(0);
@@ -61,49 +60,76 @@ const deviceNames: ReadonlySet<string> = new Set([
 
 /** The keys that have written the rows of a step with `seconds`. */
 export class RowOwners {
-  readonly #step: StepWindows<LastReadings>;
-  readonly #table: WindowTable;
+  readonly #claims: RowClaims;
   readonly #windows: TimeWindows;
 
   /** @param bytesMax the `max_bytes` of the step */
   constructor(table: WindowTable, windows: TimeWindows, bytesMax: number) {
-    this.#table = table;
+    this.#claims = new RowClaims(table, bytesMax);
     this.#windows = windows;
-    this.#step = table.addRecords("rows", { bytesMax: 2 * bytesMax }, { create: () => new LastReadings(1) });
   }
 
-  /** Gives a row to the key of a result. Returns false if another key has that row. */
-  claim(message: StepMessage, values: Values, layout: RowLayout): boolean {
-    const window = message.source.result?.window;
-    if (window === undefined) return true;
-    const [key, start, topic] = window;
-    const row = rowOf(message, values, layout, start);
-    if (row === null) return true;
-    // A row without a period has the latest result of any device, so only the keys of one topic compete for it.
-    const isShared = layout.mayCombine || !row.hasPeriod;
-    const name = digestOf(JSON.stringify([row.identity, isShared && topic]));
-    const owners = JSON.parse(this.#step.windows.get(name)?.content.latest ?? "[]") as readonly Owner[];
-    const others = owners.filter(([owner]) => owner !== key);
-    if (others.some((owner) => overlap(owner[3], row.readings) && this.#hasPeriod(owner, start))) return false;
-    const [, first = start, last = start, earlier = []] = owners.find(([owner]) => owner === key) ?? [];
-    const readings = earlier && row.readings && [...new Set([...earlier, ...row.readings])];
-    const own: Owner = [key, Math.min(first, start), Math.max(last, start), readings];
-    const at = Math.floor(message.receivedAt);
-    this.#table.put(this.#step, { key: name, at }, [JSON.stringify(bounded([own, ...others]))]);
-    return true;
+  /** Returns a function that gives a row to the key of a result. It returns null, or why the result is rejected. */
+  claimsFor(rowLayout: RowLayout): (message: StepMessage, values: Values) => string | null {
+    const layout = digestOf(JSON.stringify([rowLayout.table, rowLayout.columns])).slice(0, layoutCharacters);
+    return (message, values) => {
+      const window = message.source.result?.window;
+      if (window === undefined) return null;
+      const [key, start, topic] = window;
+      const row = rowOf(message, values, rowLayout, start);
+      if (row === null) return null;
+      // A row without a period has the latest result of any device, so only the keys of one topic compete for it.
+      const isShared = rowLayout.mayCombine || !row.hasPeriod;
+      const name = digestOf(JSON.stringify([rowLayout.table, rowLayout.columns, row.texts, isShared && topic]));
+      const hasTopic = isShared && digestOf(message.names.topic) === topic;
+      const spelledBy = spellingOf(key, message.tenant, hasTopic ? [...row.texts, message.names.topic] : row.texts);
+      const at = Math.floor(message.receivedAt);
+      return this.#claim({ row: name, key, layout, spelledBy, readings: row.readings }, start, at);
+    };
+  }
+
+  #claim(
+    wanted: Pick<Claim, "row" | "key" | "layout" | "spelledBy" | "readings">,
+    start: number,
+    at: number,
+  ): string | null {
+    const claims = this.#claims.of(wanted.row);
+    const others = claims.filter(({ key }) => key !== wanted.key);
+    if (others.some((other) => overlap(other.readings, wanted.readings) && this.#hasPeriod(other, start)))
+      return refusals.taken;
+    const own = claims.find(({ key, spelledBy }) => key === wanted.key && spelledBy === wanted.spelledBy);
+    const unknownUntil = own?.unknownUntil ?? this.#claims.unknownUntil(wanted);
+    if (start <= unknownUntil) return refusals.unknown;
+    const { first = start, last = start, lastPast = -Infinity, readings: earlier = [] } = own ?? {};
+    const periods = {
+      first: Math.min(first, start),
+      last: Math.max(last, start),
+      // A wrong clock must not exclude the future results of other keys.
+      lastPast: Math.max(lastPast, start <= at ? start : Math.min(start, this.#windows.periodAround(at)[1])),
+    };
+    const readings = earlier && wanted.readings && [...new Set([...earlier, ...wanted.readings])];
+    this.#claims.put({ ...wanted, ...periods, unknownUntil, readings }, at);
+    return null;
   }
 
   /** A key need not have had a window in each period between its first and its last. */
-  #hasPeriod([key, first, last]: Owner, start: number): boolean {
+  #hasPeriod({ key, first, last }: Claim, start: number): boolean {
     if (start < first || start > last) return false;
     return this.#windows.recordOf(key) === undefined || this.#windows.withPeriod(key, start) !== undefined;
   }
 }
 
-function bounded(owners: readonly Owner[]): readonly Owner[] {
-  const periods = owners.slice(ownersMax).flatMap(([, first, last]) => [first, last]);
-  if (periods.length === 0) return owners;
-  return [...owners.slice(0, ownersMax), [earlierKeys, Math.min(...periods), Math.max(...periods), null]];
+/** The name of a key in its claims. They outlast the deletion of a tenant, so they must not name its devices. */
+export function ownerOf(tenant: string | undefined, keyJson: string): string {
+  return tenant === undefined ? keyJson : `#${digestOf(qualified(tenant, keyJson))}`;
+}
+
+/** See {@link Claim.spelledBy}. */
+function spellingOf(key: string, tenant: string | undefined, texts: readonly string[]): string {
+  const ofKey = texts.findIndex((text) => [JSON.stringify(text), text].some((json) => ownerOf(tenant, json) === key));
+  if (ofKey < 0) return "";
+  if (tenant === undefined) return `${ofKey}`;
+  return texts.includes(tenant) ? `${ofKey}.${texts.indexOf(tenant)}` : "";
 }
 
 /** Results that write different columns complete one row. */
@@ -113,7 +139,7 @@ function overlap(one: Row["readings"], other: Row["readings"]): boolean {
 
 /** Returns null if only the sink can find a column of the row key. */
 function rowOf(message: StepMessage, values: Values, layout: RowLayout, start: number): Row | null {
-  const { table, columns, skipsNulls, fields } = layout;
+  const { columns, skipsNulls, fields } = layout;
   const { all_fields: map, ...named } = values;
   const further = plainValue(map);
   const written = [...Object.entries(named), ...(isObject(further) ? Object.entries(further) : [])];
@@ -134,11 +160,11 @@ function rowOf(message: StepMessage, values: Values, layout: RowLayout, start: n
     texts.push(general);
     others.delete(name);
   }
-  const row = { identity: [table, columns, texts], hasPeriod };
+  const row = { texts, hasPeriod };
   if (!skipsNulls && map === undefined) return { ...row, readings: null };
   for (const [name, { variables }] of fields) if (variables.every((each) => deviceNames.has(each))) others.delete(name);
   const readings = [...others].flatMap(([name, value]) =>
-    skipsNulls && (plainValue(value) ?? null) === null ? [] : [name],
+    skipsNulls && (plainValue(value) ?? null) === null ? [] : [name.toWellFormed()],
   );
   return { ...row, readings };
 }

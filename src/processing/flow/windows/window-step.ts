@@ -16,7 +16,7 @@ import { LatestResults, type ResultState } from "./latest-results.ts";
 import { PeriodBounds } from "./period-bounds.ts";
 import { ReadingCheck } from "./reading-check.ts";
 import { bareDigestOf, digestOf, idsMin } from "./recent-ids.ts";
-import { RowOwners } from "./row-owners.ts";
+import { ownerOf, RowOwners } from "./row-owners.ts";
 import { RunningTotals, type Totals } from "./running-totals.ts";
 import { SlidingWindows } from "./sliding-windows.ts";
 import { type ReadingIdentity, timeOf, type TimeWindowOptions, TimeWindows } from "./time-windows.ts";
@@ -318,9 +318,7 @@ export class WindowStep {
 /** Adds `WindowResult.window` to the message of a closed window. */
 function withWindow(message: StepMessage, key: unknown): StepMessage {
   const { source, tenant, names } = message;
-  const text = qualified(tenant, JSON.stringify(plainValue(key)));
-  // The record of a row outlasts the deletion of a tenant, so it must not name the tenant's devices.
-  const window = [tenant === undefined ? text : `#${digestOf(text)}`, timeOf(message), digestOf(names.topic)] as const;
+  const window = [ownerOf(tenant, JSON.stringify(plainValue(key))), timeOf(message), digestOf(names.topic)] as const;
   return message.withVariables({}, { ...source, result: source.result && { ...source.result, window } });
 }
 

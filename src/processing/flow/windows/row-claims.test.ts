@@ -1,0 +1,132 @@
+// A flow that has written more rows than it can remember replaces no row, and keeps writing new periods.
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { upsertOf, WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
+import { silentLogger } from "../../../foundation/base/mod.ts";
+import type { StepDefinition } from "../definition/flow-definition.ts";
+import { digestOf } from "./recent-ids.ts";
+import { type Claim, RowClaims } from "./row-claims.ts";
+import { WindowTable } from "./window-table.ts";
+
+/** Each result has a row for each of its metrics. The claims have their minimum of 1 MB. */
+const steps: StepDefinition[] = [
+  { time: { from: "payload.time", unit: "s" } },
+  { window: { seconds: 60, key: "payload.device", value: "payload.metrics", max_bytes: 4_000_000 } },
+  { for_each: "window[0]" },
+];
+const byTopic = { device: "topic", metric: "item", at: "at" };
+const metrics = Array.from({ length: 100 }, (_, index) => index);
+
+const flowOf = (upsert: Record<string, string> = byTopic): WindowedFlow =>
+  new WindowedFlow(steps, "1", { sink: upsertOf(upsert) });
+
+/** Returns the numbers of new rows and dead letters. Each device has its own topic, unless `topic` is given. */
+async function report(setup: WindowedFlow, devices: readonly string[], time: number, topic?: string) {
+  const before = [setup.rows.length, setup.flow.read().deadLetters] as const;
+  for (const device of devices) await setup.send([{ device, time, metrics }], topic ?? device);
+  await setup.wait(130);
+  return [setup.rows.length - before[0], setup.flow.read().deadLetters - before[1]];
+}
+
+/** Long names let fewer rows fill the claims. */
+const fleetOf = (name: string, size: number): string[] =>
+  Array.from({ length: size }, (_, index) => `${name}-${index}`.padEnd(200, "x"));
+
+/** Writes the rows of new devices in three periods, which together exceed the claims. */
+async function churn(setup: WindowedFlow): Promise<void> {
+  for (const period of [1, 2, 3])
+    assert.deepEqual(await report(setup, fleetOf(`fleet${period}`, 25), 60 * period), [2500, 0]);
+}
+
+describe("a flow that has forgotten its oldest rows", () => {
+  it("rejects the result of another key for such a row, also after a restart", async () => {
+    await using setup = flowOf();
+    await report(setup, ["old"], 1, "a");
+    await churn(setup);
+    setup.edit(steps, "1");
+    assert.deepEqual(await report(setup, ["new"], 241, "a"), [100, 0]);
+    assert.deepEqual(await report(setup, ["new"], 2, "a"), [0, 100]);
+  });
+
+  it("writes the rejected result once the key is a column", async () => {
+    await using setup = flowOf();
+    await report(setup, ["old"], 1, "a");
+    await churn(setup);
+    assert.deepEqual(await report(setup, ["new"], 2, "a"), [0, 100]);
+    const before = setup.rows.length;
+    setup.sink = upsertOf({ ...byTopic, name: "key" });
+    await setup.edit(steps, "1").retryDeadLetters(100);
+    await setup.wait(0);
+    assert.deepEqual([setup.rows.length - before, setup.flow.read().deadLetters], [100, 0]);
+  });
+
+  it("writes the backlog of a new device if a column has its key", async () => {
+    await using setup = flowOf();
+    await churn(setup);
+    assert.deepEqual(await report(setup, ["late"], 61), [100, 0]);
+  });
+
+  it("writes the rows of new devices after it has forgotten a device with a wrong clock", async () => {
+    await using setup = flowOf({ ...byTopic, device: "topic + '!'" });
+    await setup.send([{ device: "wrong", time: setup.now + 1e8, metrics }], "wrong");
+    await setup.wait(130);
+    for (const name of ["a", "b", "c", "d"])
+      assert.deepEqual(await report(setup, fleetOf(name, 25), setup.now), [2500, 0]);
+  });
+});
+
+describe("the claims of a step", () => {
+  const claimOf = (row: number, more: Partial<Claim> = {}): Claim => ({
+    row: digestOf(`${row}`),
+    key: `"device ${row}"`,
+    layout: "abc",
+    spelledBy: "",
+    first: 0,
+    last: row,
+    lastPast: row,
+    unknownUntil: -Infinity,
+    readings: null,
+    ...more,
+  });
+  const open = (records: readonly string[] = []) => {
+    const table = new WindowTable(silentLogger);
+    const claims = new RowClaims(table, 0);
+    table.restore(records);
+    return { table, claims };
+  };
+
+  for (const readings of [null, [], [""], ["a,b", ";|", "温度"]]) {
+    it(`keep any key and the columns ${JSON.stringify(readings)} through a restart`, () => {
+      const { table, claims } = open();
+      const claim = claimOf(5, { key: '";|,%温度"', first: -60_000, lastPast: -120_000, unknownUntil: -7, readings });
+      claims.put(claim, 0);
+      assert.deepEqual(open(table.takeChanges().appended).claims.of(claim.row), [claim]);
+    });
+  }
+
+  it("stay near their limit, and know each row or the period up to which it is unknown", () => {
+    const { table, claims } = open();
+    const all = Array.from({ length: 60_000 }, (_, row) => claimOf(row));
+    for (const claim of all) claims.put(claim, 0);
+    const { appended } = table.takeChanges();
+    assert.ok(appended.join("").length < 1_000_000);
+    const restored = open(appended).claims;
+    const forgotten = all.filter(({ row }) => restored.of(row).length === 0);
+    assert.ok(forgotten.length > 40_000 && forgotten.every(({ last }) => last < 55_000));
+    assert.ok(forgotten.every((claim) => restored.unknownUntil(claim) >= claim.last));
+  });
+
+  it("pass the periods of a forgotten key on to the other keys of its row", () => {
+    const { claims } = open();
+    const second = claimOf(0, { key: '"second"' });
+    claims.put(second, 0);
+    claims.put(claimOf(0, { last: 120, lastPast: 120 }), 0);
+    for (let row = 1; row < 40_000; row++) {
+      claims.put(claimOf(row), 0);
+      if (row % 100 !== 0) continue;
+      for (const claim of claims.of(second.row)) if (claim.key === second.key) claims.put(claim, 0);
+    }
+    assert.deepEqual(claims.of(second.row), [{ ...second, unknownUntil: 120 }]);
+  });
+});
