@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import { DropReason } from "../../../src/mqtt/session/mod.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { prop, RawClient, temporaryFolder } from "../../kit/mod.ts";
 import { SmallDisk } from "../../kit/small-disk.ts";
@@ -214,20 +215,18 @@ for (const [kind, filter] of [
     const options = { qos: 1, properties: [[prop.messageExpiryInterval, 2]] } as const;
     let count = 0;
     while ((await publisher.publishAcked(`away/${count}`, randomBytes(100_000), options)).reasonCode !== 0x97) count++;
+    // The first expiry ends the refusals, but a new value would take the place of a value that is still queued.
+    await eventually(async () => {
+      const { messagesDropped } = (await running.broker.stats()).statistics;
+      assert.equal(messagesDropped[DropReason.expired], count);
+    });
     await recovers(running);
     // A new value must not delete the expired value of its topic a second time.
-    for (let number = 0; number < count; number++) {
-      // The store can be full again until the later messages have expired too.
-      await eventually(async () =>
-        assert.equal((await publisher.publishAcked(`away/${number}`, `${number}`)).reasonCode, 0),
-      );
-    }
+    for (let number = 0; number < count; number++)
+      assert.equal((await publisher.publishAcked(`away/${number}`, `${number}`)).reasonCode, 0);
     const back = await RawClient.connected(running, 5, persistent(5, "away"));
     const received: string[] = [];
-    while (received.length <= count) {
-      const { payload } = await back.receive();
-      if (payload.length < 100_000) received.push(String(payload));
-    }
+    while (received.length <= count) received.push(String((await back.receive()).payload));
     assert.deepEqual(received, ["lasting", ...Array.from({ length: count }, (_, number) => String(number))]);
   });
 }
