@@ -264,3 +264,33 @@ test("a client does not resume a session without an expiry interval that a shard
     connect("a", { shard: 0 }),
   ]);
 });
+
+test("a shutdown right after two takeovers keeps the order of the wills", async () => {
+  const will = (topic: string) => ({ topic, qos: 1, retain: true });
+  // Seed 371742835 of the variant `takeovers`.
+  await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 371_742_921 }, [
+    connect("c", { shard: 0 }),
+    subscribe("c", "#"),
+    connect("b", { ...clean, shard: 0, window: 2 }),
+    connect("b", { shard: 1, expirySeconds: 0, window: 1, will: will("t/0") }),
+    connect("b", { ...clean, shard: 0, window: 2, will: will("t/1") }),
+    { do: "subscribe", client: "b", filter: "#", qos: 2 },
+    { do: "restart" },
+  ]);
+});
+
+for (const shards of [1, 2, 3]) {
+  for (const [kind, session] of Object.entries({ clean, persistent: {} })) {
+    test(`a shutdown keeps the order of four wills behind waiting input (${kind}, shards: ${shards})`, async () => {
+      await checkSchedules({ shards, durable: true, settings: { max_messages_per_second: 10 } }, [
+        ...subscriber("a", "t/+"),
+        ...[0, 1, 2, 3].flatMap((shard) => [
+          connect("p", { ...session, shard, will: { topic: `t/${shard}`, qos: 1 } }),
+          ...repeat(15, publish("job/0", { qos: 0 })),
+          run(20),
+        ]),
+        { do: "restart" },
+      ]);
+    });
+  }
+}

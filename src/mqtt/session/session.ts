@@ -69,6 +69,11 @@ export class Session extends Mailbox implements Receiver {
     this.#will = will;
   }
 
+  /** True if the session only holds the will of leftover input; see `SessionRegistry.standInFor`. */
+  get isStandIn(): boolean {
+    return false;
+  }
+
   /** Removes and returns the will. Unlike the setter, this leaves the will's record in the store. */
   takeWill(): ArmedWill | null {
     const will = this.#will;

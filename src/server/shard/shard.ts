@@ -357,23 +357,32 @@ export class Shard {
    * clients get reason code 0x8B. Wills are published as for any other lost connection.
    */
   async stop(timeoutMilliseconds: number): Promise<void> {
-    this.#disconnectAll();
-    const willChecks = this.sessions.wills.finishChecks(timeoutMilliseconds);
+    const { wills } = this.sessions;
+    const deadline = this.#clock.now() + timeoutMilliseconds;
+    const left = (): number => Math.max(0, Math.ceil(deadline - this.#clock.now()));
+    const leftover = this.#beginStop();
+    if (leftover.length > 0) await this.#closeInOrder(leftover, timeoutMilliseconds);
+    const willChecks = wills.finishChecks(left());
     if (willChecks !== null) await willChecks;
+    const settling = wills.finishSettling();
+    if (settling !== null) await within(this.#clock, left(), settling);
+    const drainMilliseconds = left();
     this.context.offlinePendingRetained.finishAll();
     this.actions.operations.acceptedLosses.save("all");
     this.actions.operations.acceptedLosses.stop();
     this.turn.flush();
     this.#warnOfDelayed();
     await this.journal.close();
-    await this.#drainConnections(timeoutMilliseconds);
+    this.mesh?.receipts.stop();
+    await this.#drainConnections(drainMilliseconds);
     for (const connection of this.context.connections) connection.channel.destroy();
     this.#ticker.stop();
   }
 
   /** Writes all acknowledged data, and acknowledges nothing more. May run before or during {@link stop}. */
   async abort(): Promise<void> {
-    if (this.#accepting) this.#disconnectAll();
+    if (this.#accepting) this.#beginStop();
+    for (const connection of this.context.connections) this.#disconnect(connection);
     this.actions.operations.stop();
     this.context.offlinePendingRetained.finishAll();
     this.turn.flush();
@@ -382,17 +391,48 @@ export class Shard {
       this.context.dependencies.logger.error("store still failing at shutdown; unwritten data lost");
   }
 
-  #disconnectAll(): void {
+  /** Closes all connections but the leftover input that follows another shard's, and returns those connections. */
+  #beginStop(): Connection[] {
+    const { connections, dependencies } = this.context;
+    const { connectionOrder } = dependencies;
     this.#accepting = false;
     this.journal.hurry?.();
     this.dispatcher.broadcasts.finish("all");
     this.sessions.stop();
-    for (const connection of this.context.connections) {
-      // The earlier connections of this shard have been closed by now.
-      if (this.context.dependencies.connectionOrder.waits(connection))
-        this.sessions.wills.followLeftover(connection.clientId);
-      closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
+    const leftover = this.#closeDue([...connections].filter((each) => connectionOrder.holds(each)));
+    for (const connection of connections) if (!connectionOrder.holds(connection)) this.#disconnect(connection);
+    return leftover;
+  }
+
+  /** Closes the connections that do not have to wait for an earlier connection, and returns the others. */
+  #closeDue(leftover: readonly Connection[]): Connection[] {
+    const { connectionOrder } = this.context.dependencies;
+    const canWait = this.sessions.wills.canStore;
+    const due = leftover.filter((each) => !canWait || !connectionOrder.waits(each));
+    for (const connection of due) this.#disconnect(connection);
+    const rest = leftover.filter((each) => connectionOrder.holds(each));
+    return rest.length < leftover.length ? this.#closeDue(rest) : rest;
+  }
+
+  /** The wills of leftover input cannot be left to the next start, which would publish them in any order. */
+  async #closeInOrder(leftover: readonly Connection[], timeoutMilliseconds: number): Promise<void> {
+    const { connectionOrder } = this.context.dependencies;
+    const timeout = Promise.withResolvers<"timeout">();
+    const timer = this.#clock.after(timeoutMilliseconds, () => timeout.resolve("timeout"));
+    let rest = leftover;
+    while (rest.length > 0 && (await Promise.race([timeout.promise, connectionOrder.changed()])) !== "timeout") {
+      this.turn.begin();
+      rest = this.#closeDue(rest);
     }
+    timer.cancel();
+    for (const connection of rest) this.#disconnect(connection);
+  }
+
+  #disconnect(connection: Connection): void {
+    const { session } = connection;
+    if (session !== null && this.context.dependencies.connectionOrder.waits(connection))
+      this.sessions.wills.followLeftover(session);
+    closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
   }
 
   #warnOfDelayed(): void {

@@ -41,6 +41,8 @@ export class ConnectionOrder {
   /** By shard and number. */
   readonly #remote = new Map<string, RemoteInput>();
   #lastNumber = 0;
+  /** See {@link changed}. */
+  #change: PromiseWithResolvers<void> | null = null;
 
   /** @param report sends a report to the other shards, which call {@link receive} */
   constructor(loop: Loop, report: (report: LeftoverReport) => void) {
@@ -57,6 +59,16 @@ export class ConnectionOrder {
   waits(connection: LocalConnection): boolean {
     const queue = this.#queues.size === 0 ? undefined : this.#queues.get(connection.clientId);
     return queue?.has(connection) === true && queue.values().next().value !== connection;
+  }
+
+  /** Returns true from {@link holdLater} until {@link leave}. */
+  holds(connection: LocalConnection): boolean {
+    return this.#numbers.has(connection);
+  }
+
+  /** Resolves when the next connection, on any shard, has left a queue. */
+  changed(): Promise<void> {
+    return (this.#change ??= Promise.withResolvers<void>()).promise;
   }
 
   /** Makes the client's later connections wait until {@link leave} is called for this connection. */
@@ -107,6 +119,8 @@ export class ConnectionOrder {
   #remove(member: LocalConnection | RemoteInput): void {
     const queue = this.#queues.get(member.clientId);
     if (queue?.delete(member) !== true) return;
+    this.#change?.resolve();
+    this.#change = null;
     const [first] = queue;
     if (first === undefined) this.#queues.delete(member.clientId);
     if (first === undefined || "shard" in first) return;

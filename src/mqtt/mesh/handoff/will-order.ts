@@ -13,8 +13,9 @@ import { timeouts } from "../timing.ts";
 
 /** The unsettled wills that one other shard has announced for one client. */
 interface RemoteWills {
-  count: number;
-  /** The latest timestamp of their connections. */
+  /** The timestamps of their connections. */
+  readonly timestamps: number[];
+  /** The latest timestamp that has been announced. */
   timestamp: number;
   /** `outdated`: a later connection has published. `overtaken`: that connection is here, and has not waited. */
   state: "awaited" | "outdated" | "overtaken";
@@ -32,6 +33,8 @@ export class WillOrder implements WillPeers {
   readonly #own = new Set<DueWill>();
   /** By shard and client. */
   readonly #remote = new Map<number, Map<string, RemoteWills>>();
+  /** Resolves when the next will of another shard has settled; null while no will waits for that. */
+  #nextSettled: PromiseWithResolvers<void> | null = null;
   /** Callbacks for the next round of objections. */
   readonly #objecting: (() => void)[] = [];
   /** Callbacks for the next round of settling. */
@@ -73,8 +76,19 @@ export class WillOrder implements WillPeers {
 
   followsUnsettled({ clientId, claimedAt }: DueWill): boolean {
     for (const clients of this.#remote.values())
-      if ((clients.get(clientId)?.timestamp ?? Infinity) < claimedAt) return true;
+      if (clients.get(clientId)?.timestamps.some((timestamp) => timestamp < claimedAt) === true) return true;
     return false;
+  }
+
+  earlierWills(will: DueWill): Promise<void> | null {
+    if (!this.followsUnsettled(will)) return null;
+    this.#nextSettled ??= Promise.withResolvers<void>();
+    return this.#nextSettled.promise.then(() => this.earlierWills(will) ?? undefined);
+  }
+
+  #wakeLaterWills(): void {
+    this.#nextSettled?.resolve();
+    this.#nextSettled = null;
   }
 
   settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void {
@@ -180,9 +194,9 @@ export class WillOrder implements WillPeers {
     const { sessions, peers } = this.#mesh;
     const { clientId, timestamp } = will;
     const clients = this.#remote.get(from) ?? new Map<string, RemoteWills>();
-    const wills = clients.get(clientId) ?? { count: 0, timestamp, state: "awaited" };
+    const wills = clients.get(clientId) ?? { timestamps: [], timestamp, state: "awaited" };
     this.#remote.set(from, clients.set(clientId, wills));
-    if (wills.count++ === 0) sessions.wills.gate.close(clientId);
+    if (wills.timestamps.push(timestamp) === 1) sessions.wills.gate.close(clientId);
     wills.timestamp = Math.max(wills.timestamp, timestamp);
     const isOutdated = this.hasPublishedSince(will);
     wills.state = isOutdated ? "outdated" : "awaited";
@@ -201,18 +215,21 @@ export class WillOrder implements WillPeers {
   }
 
   /** Handles a {@link Record.willSettled}. If this shard's receipt has timed out, the will is still in its inbox. */
-  settled(from: number, { clientId }: ClaimName): void {
+  settled(from: number, will: ClaimName): void {
     const { buffers } = this.#mesh;
     const buffer = buffers.of(from);
-    const run = (): void => this.#delivered(from, clientId);
+    const run = (): void => this.#delivered(from, will);
     if (buffer?.mustWait(buffer.committed, null) !== true) run();
     else buffers.add(from, { after: buffer.committed, publisherId: null, bytes: 0, run });
   }
 
-  #delivered(from: number, clientId: string): void {
+  #delivered(from: number, { clientId, timestamp }: ClaimName): void {
     const clients = this.#remote.get(from);
     const wills = clients?.get(clientId);
-    if (clients === undefined || wills === undefined || --wills.count > 0) return;
+    if (clients === undefined || wills === undefined) return;
+    wills.timestamps.splice(wills.timestamps.indexOf(timestamp), 1);
+    this.#wakeLaterWills();
+    if (wills.timestamps.length > 0) return;
     clients.delete(clientId);
     if (clients.size === 0) this.#remote.delete(from);
     this.#mesh.sessions.wills.gate.open(clientId);
@@ -253,6 +270,7 @@ export class WillOrder implements WillPeers {
     await sharedJournal?.caughtUp();
     loop.wake();
     for (const clientId of clientIds) sessions.wills.gate.open(clientId);
+    this.#wakeLaterWills();
   }
 
   #broadcast(record: Record, name: ClaimName): void {

@@ -28,6 +28,9 @@ export class Receipts {
   #left = new Set<string>();
   /** Earlier members of `#left`, whose receipts are requested; null if there are none. */
   #leftEarlier: Set<string> | null = null;
+  /** Sends the receipts that wait for this shard's inbox. */
+  readonly #owed = new Set<() => void>();
+  #isStopped = false;
 
   constructor(mesh: Mesh) {
     this.#mesh = mesh;
@@ -133,8 +136,22 @@ export class Receipts {
     // A replacement shard reads the store next, so first commit the outcome of its predecessor's handoffs.
     const run = (): void =>
       forwarding === null || restored.has(link.shard) ? echo() : void journal.settled().then(echo);
-    if (buffers.of(link.shard)?.mustWait(after, null) !== true) run();
-    else buffers.add(link.shard, { after, publisherId: null, bytes: 0, run });
+    if (this.#isStopped || buffers.of(link.shard)?.mustWait(after, null) !== true) return run();
+    this.#owed.add(run);
+    const runOnce = (): void => (this.#owed.delete(run) ? run() : undefined);
+    return buffers.add(link.shard, { after, publisherId: null, bytes: 0, run: runOnce });
+  }
+
+  /**
+   * Call when the journal has closed. Nothing can overtake the inbox before the next start, so no receipt waits for it.
+   * In a cluster, the slot's successor continues with the inbox, and a receipt would be wrong.
+   */
+  stop(): void {
+    if (this.#mesh.carrier.isDistributed) return;
+    this.#isStopped = true;
+    for (const run of this.#owed) run();
+    this.#owed.clear();
+    this.#mesh.loop.wake();
   }
 
   /** Requests receipts, and forgets what they have confirmed. Call about ten times per second. */

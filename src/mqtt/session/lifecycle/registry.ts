@@ -54,6 +54,10 @@ const subscriptionsPerStep = 256;
 
 /** The will of a connection that was taken over counts with that connection, so that its successor's will has room. */
 class StandIn extends Session {
+  override get isStandIn(): boolean {
+    return true;
+  }
+
   protected override countWill(): void {}
 }
 

@@ -22,6 +22,8 @@ export interface WillPeers {
   isOutdated(will: DueWill): boolean;
   /** Returns true if another shard has an unsettled will of an earlier connection of the client. */
   followsUnsettled(will: DueWill): boolean;
+  /** Resolves when {@link followsUnsettled} has become false; null if it is false now. */
+  earlierWills(will: DueWill): Promise<void> | null;
   /** Call when an announced will is published or discarded. Calls `then` once no message can overtake the will. */
   settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void;
   /** Calls `then` once no message from another shard can overtake the messages that this shard has published. */

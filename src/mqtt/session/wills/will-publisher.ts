@@ -56,9 +56,15 @@ interface PendingWill extends DueWill {
   peers: WillPeers | null;
   /** True if the will was stored as part of its session. */
   readonly wasStored: boolean;
+  /** True if the will's connection has published after its takeover, so the client has a later connection. */
+  readonly isLeftover: boolean;
+  /** True if the shutdown has ended the client's latest connection, so no later will waits for this will. */
+  readonly isLast: boolean;
+  /** See {@link WillPublisher.followLeftover}. */
+  readonly isBehindLeftover: boolean;
   /** Deletes the will's own record from the store; null if it has none. */
   forget: (() => void) | null;
-  /** Resolves when the will has stopped waiting for earlier changes; absent if it has not waited. */
+  /** Resolves when the will has stopped waiting for earlier changes or wills; absent if it has not waited. */
   ordered?: Promise<void>;
 }
 
@@ -78,7 +84,11 @@ export class WillPublisher {
   readonly postponed: WeakSet<Publication> = new WeakSet();
   #isStopping = false;
   /** See {@link followLeftover}. */
-  readonly #behindLeftover = new Set<string>();
+  readonly #behindLeftover = new Set<Session>();
+  /** The number of running rounds of settling that a later connection on another shard may wait for. */
+  #settling = 0;
+  /** See {@link finishSettling}. */
+  #onSettled: (() => void) | null = null;
   #isRemoved: RemovedUserCheck | null = null;
   #check: WillCheck | null = null;
   readonly #runningChecks = new Set<Promise<void>>();
@@ -128,7 +138,10 @@ export class WillPublisher {
     if (armed === null) return null;
     recordNoWill(session);
     const { publication, forget = null } = armed;
-    const due = { clientId, claimedAt, publication };
+    const isLeftover = session.isStandIn;
+    const isLast = this.#isStopping && !isLeftover;
+    const isBehindLeftover = this.#behindLeftover.has(session);
+    const due = { clientId, claimedAt, publication, isLeftover, isLast, isBehindLeftover };
     const will: PendingWill = { ...due, armed, state: "announced", permissions, peers: null, wasStored, forget };
     this.#pending.set(clientId, [...this.#pendingOf(clientId), will]);
     this.gate.close(clientId);
@@ -159,9 +172,18 @@ export class WillPublisher {
 
   /** See `WillPeers.afterSettling`. Includes the client's announced wills, but does not wait for a failing store. */
   afterSettling(clientId: string, then: () => void): void {
-    if (this.#peers === null || this.#isStopping || !this.#dependencies.journal.canCommit) then();
+    if (this.#peers === null || !this.#dependencies.journal.canCommit) then();
     else if (this.isAnnounced(clientId)) this.#peers.afterObjections(() => this.afterSettling(clientId, then));
-    else this.#peers.afterSettling(then);
+    else this.#peers.afterSettling(this.#counted(then));
+  }
+
+  /** Makes {@link finishSettling} wait for the call of the returned function. */
+  #counted(then: () => void): () => void {
+    this.#settling++;
+    return () => {
+      then();
+      if (--this.#settling === 0) this.#onSettled?.();
+    };
   }
 
   /** Call when a network client's connection has ended. */
@@ -205,26 +227,47 @@ export class WillPublisher {
     else if (this.#held.size > 0 && !this.#isStopping) for (const will of this.#held) this.#send(will);
   }
 
-  /** Prepares for shutdown: no will waits for other shards any more. */
+  /** Prepares for shutdown: no will waits for objections any more. */
   stop(): void {
     this.#isStopping = true;
     for (const clientId of this.#pending.keys()) this.returned(clientId);
   }
 
-  /** Call at shutdown before closing a connection that follows the leftover input, and the will, of another shard. */
-  followLeftover(clientId: string): void {
-    this.#behindLeftover.add(clientId);
+  /** True if a will can be left to the next start. A shutdown cannot order the wills of several shards otherwise. */
+  get canStore(): boolean {
+    const { log, canCommit } = this.#dependencies.journal;
+    return log !== null && canCommit;
+  }
+
+  /** Call at shutdown before closing a connection that follows leftover input. Its will waits for the next start. */
+  followLeftover(session: Session): void {
+    this.#behindLeftover.add(session);
   }
 
   /**
-   * Waits for the wills that a rule in another thread is checking. Call before the journal closes. A will that takes
-   * longer stays stored, and is checked at the next start. Returns null if there is nothing to wait for.
+   * Waits until the other shards have been told that this shard's leftover input and its earlier wills have settled.
+   * Call before the journal closes. Returns null if there is nothing to wait for.
+   */
+  finishSettling(): Promise<void> | null {
+    if (this.#settling === 0 || !this.canStore) return null;
+    return new Promise((resolve) => (this.#onSettled = resolve));
+  }
+
+  /**
+   * Waits for the wills that a rule in another thread is checking, or that follow an earlier will. Call before the
+   * journal closes. A will that takes longer stays stored, and is checked at the next start. Returns null if there is
+   * nothing to wait for.
    */
   finishChecks(timeoutMilliseconds: number): Promise<void> | null {
     if (timeoutMilliseconds === 0) this.#runningChecks.clear();
     if (this.#runningChecks.size === 0) return null;
-    const checks = Promise.all(this.#runningChecks);
+    const checks = this.#allChecks();
     return within(this.#dependencies.loop, timeoutMilliseconds, checks).then(() => this.#runningChecks.clear());
+  }
+
+  /** A will that has passed its rules may still have to follow an earlier will. */
+  async #allChecks(): Promise<void> {
+    while (this.#runningChecks.size > 0) await Promise.all(this.#runningChecks);
   }
 
   #pendingOf(clientId: string): readonly PendingWill[] {
@@ -295,13 +338,15 @@ export class WillPublisher {
 
   /** A client may have died of a retained message on the topic of its will. */
   #sendInOrder(will: PendingWill): void {
-    if (this.#isStopping) return this.#awaitsRestart(will) ? this.#store(will) : this.#send(will);
-    const changes = will.peers?.earlierChanges(will) ?? null;
+    if (this.#isStopping && !this.canStore) return this.#send(will);
+    if (this.#isStopping && this.#awaitsRestart(will)) return this.#store(will);
+    const changes = (this.#isStopping ? will.peers?.earlierWills(will) : will.peers?.earlierChanges(will)) ?? null;
     // The client's previous will may still wait for such a change.
     const pending = this.#pendingOf(will.clientId);
     const previous = pending[pending.indexOf(will) - 1]?.ordered ?? null;
     if (changes === null && previous === null) return this.#send(will);
-    this.#keepStored(will);
+    if (this.#isStopping) this.#store(will);
+    else this.#keepStored(will);
     const check = Promise.all([changes, previous]).then(() => {
       if (this.#runningChecks.delete(check) && will.state === "authorizing") this.#send(will);
     });
@@ -309,11 +354,12 @@ export class WillPublisher {
     return void this.#runningChecks.add(check);
   }
 
-  /** The client's earlier will may stay in an inbox until the next start, which delivers it before the stored wills. */
+  /**
+   * The client's earlier will may stay in an inbox until the next start, which delivers it before the stored wills.
+   * Stored wills have no order among each other, so only the will of the client's latest connection is left to it.
+   */
   #awaitsRestart(will: PendingWill): boolean {
-    const { log, canCommit } = this.#dependencies.journal;
-    if (log === null || !canCommit) return false;
-    return this.#behindLeftover.has(will.clientId) || will.peers?.followsUnsettled(will) === true;
+    return will.isBehindLeftover || (!will.isLeftover && will.peers?.followsUnsettled(will) === true);
   }
 
   #send(will: PendingWill): void {
@@ -350,8 +396,9 @@ export class WillPublisher {
     this.#dependencies.loop.wake();
     will.forget?.();
     if (outcome === "publish") this.#dispatch(will);
-    if (peers === null) this.gate.open(clientId);
-    else peers.settle(will, outcome, () => this.gate.open(clientId));
+    const open = (): void => this.gate.open(clientId);
+    if (peers === null) open();
+    else peers.settle(will, outcome, will.isLast ? open : this.#counted(open));
   }
 
   #dispatch(will: DueWill): void {
