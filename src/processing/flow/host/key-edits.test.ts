@@ -131,6 +131,21 @@ describe("two keys with one row", () => {
     assert.deepEqual(await outcomeOf(setup), ["1", 1]);
   });
 
+  for (const [name, rowKey] of [
+    ["reorders the upsert", { table: "t", columns: ["at", "DEVICE"] }],
+    ["adds the schema to the table", { table: "public.t", columns: ["device", "at"] }],
+  ] as const) {
+    it(`keep the first result when an edit ${name}`, async () => {
+      await using setup = flowOf(steps);
+      await sendAs(setup, "old", 1);
+      await setup.wait(70);
+      setup.sink = { values: byTopic, rowKey: { ...rowKey, skipsNulls: false } };
+      setup.edit(steps);
+      await sendAs(setup, "new", 2);
+      assert.deepEqual(await countsOf(setup), [1, 1]);
+    });
+  }
+
   it("keep the first result when an edit adds a column", async () => {
     await using setup = flowOf(steps);
     await sendAs(setup, "old", 1);

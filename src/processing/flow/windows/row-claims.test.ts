@@ -7,6 +7,7 @@ import { silentLogger } from "../../../foundation/base/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
 import { digestOf } from "./recent-ids.ts";
 import { type Claim, RowClaims } from "./row-claims.ts";
+import { movedRecord } from "./window-log.ts";
 import { WindowTable } from "./window-table.ts";
 
 /** Each result has a row for each of its metrics. The claims have their minimum of 1 MB. */
@@ -59,6 +60,14 @@ describe("a flow that has forgotten its oldest rows", () => {
     await setup.edit(steps, "1").retryDeadLetters(100);
     await setup.wait(0);
     assert.deepEqual([setup.rows.length - before, setup.flow.read().deadLetters], [100, 0]);
+  });
+
+  it("rejects the result of another key for the future row of a wrong clock", async () => {
+    await using setup = flowOf();
+    const time = setup.now + 7200;
+    await report(setup, ["old"], time, "a");
+    await churn(setup);
+    assert.deepEqual(await report(setup, ["new"], time, "a"), [0, 100]);
   });
 
   it("writes the backlog of a new device if a column has its key", async () => {
@@ -115,6 +124,21 @@ describe("the claims of a step", () => {
     const forgotten = all.filter(({ row }) => restored.of(row).length === 0);
     assert.ok(forgotten.length > 40_000 && forgotten.every(({ last }) => last < 55_000));
     assert.ok(forgotten.every((claim) => restored.unknownUntil(claim) >= claim.last));
+  });
+
+  it("pass the periods that a flow has forgotten on to the claims of a flow that it is moved into", () => {
+    const [target, moved] = [open(), open()];
+    const own = claimOf(0, { key: '"second"' });
+    target.claims.put(own, 0);
+    moved.claims.put(claimOf(0, { last: 120, lastPast: 120 }), 0);
+    for (let row = 1; row < 40_000; row++) moved.claims.put(claimOf(row), 0);
+    const records = [
+      ...target.table.takeChanges().appended,
+      ...moved.table.takeChanges().appended.map((record) => movedRecord("old", record)),
+    ];
+    const [merged, ...others] = open(records).claims.of(own.row);
+    assert.deepEqual([merged?.key, others], [own.key, []]);
+    assert.ok((merged?.unknownUntil ?? 0) >= 120);
   });
 
   it("pass the periods of a forgotten key on to the other keys of its row", () => {

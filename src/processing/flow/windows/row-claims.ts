@@ -3,6 +3,7 @@
 //
 // When the claims reach their limit, the least recent claims are forgotten, and only the latest of their periods is
 // kept. Up to that period, a new claim cannot know whether its row is free.
+import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
 import { bytesOf, type WindowContent } from "./window-content.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
@@ -13,11 +14,11 @@ export interface Claim {
   readonly key: string;
   /** A digest of the table and the columns of the row key. Rows with different layouts are different rows. */
   readonly layout: string;
-  /** Which columns spell the key and its tenant; empty if none do. Two keys cannot be spelled by the same values. */
+  /** See `spellingOf`. */
   readonly spelledBy: string;
   readonly first: number;
   readonly last: number;
-  /** Like `last`, without the periods that a wrong clock has put into the future. */
+  /** Like `last`, without the periods that a wrong clock has put into the future. It decides what is forgotten first. */
   readonly lastPast: number;
   /** A forgotten claim may have the row up to this period. */
   readonly unknownUntil: number;
@@ -26,9 +27,9 @@ export interface Claim {
 }
 
 type ClaimChange =
-  | readonly [action: "append", lines: string]
+  | readonly [action: "set", lines: string]
   | readonly [action: "replace", line: string]
-  | readonly [action: "forgetOldest"]
+  | readonly [action: "forgetOldest", until: number]
   | readonly [action: "forgotten", layout: string, spelledBy: string, until: number];
 
 /** Stored data depends on this number. */
@@ -36,6 +37,9 @@ const bucketCount = 512;
 
 /** The memory of an entry in the map of forgotten periods. */
 const forgottenBytes = 200;
+
+/** Further spellings of a layout in a bucket count as no spelling. */
+const spellingsMax = 8;
 
 /** The claims get this share of the step's `max_bytes` in addition. */
 const share = { divisor: 4, bytesMin: 1_000_000 } as const;
@@ -58,7 +62,11 @@ export class RowClaims implements WindowKind<Bucket> {
   }
 
   merge(moved: Window<Bucket>, own: Window<Bucket>): void {
-    this.#table.change(own, moved.content.snapshot());
+    // Either flow may have forgotten another key of the other flow's rows.
+    const linesOf = ({ claims }: Bucket, other: Bucket): string[] =>
+      claims.map((each) => lineOf({ ...each, unknownUntil: Math.max(each.unknownUntil, other.unknownUntil(each)) }));
+    const lines = [...linesOf(moved.content, own.content), ...linesOf(own.content, moved.content)].join("");
+    this.#table.change(own, [...moved.content.snapshot(), ["set", lines]]);
   }
 
   of(row: string): readonly Claim[] {
@@ -74,18 +82,29 @@ export class RowClaims implements WindowKind<Bucket> {
   put(claim: Claim, at: number): void {
     this.#table.put(this.#step, { key: bucketOf(claim.row), at }, [["replace", lineOf(claim)]]);
     // Frees more than necessary, so that the next claims need not search again.
-    if (this.#step.bytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax);
+    if (this.#step.bytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax, at);
   }
 
-  /** Forgets the earliest periods first, in whichever bucket. */
-  #forgetDownTo(bytesMax: number): void {
+  /**
+   * Forgets the earliest periods first, in whichever bucket. A future period cannot be closed for other keys, whose real
+   * readings are still to come. Such claims therefore stay, unless a tenth of all claims would have to.
+   */
+  #forgetDownTo(bytesMax: number, now: number): void {
     const step = this.#step;
     const buckets = [...step.windows.values()];
+    let keptBytesLeft = bytesMax / 10;
     while (step.bytes > bytesMax) {
-      const earliest = Math.min(...buckets.map(({ content }) => content.oldest));
-      for (const bucket of buckets)
-        while (step.bytes > bytesMax && bucket.content.oldest <= earliest)
-          this.#table.change(bucket, [["forgetOldest"]]);
+      const earliest = Math.min(...buckets.map(({ content }) => content.oldest?.lastPast ?? Infinity));
+      for (const bucket of buckets) {
+        const claim = bucket.content.oldest;
+        if (claim?.lastPast !== earliest || step.bytes <= bytesMax) continue;
+        const isAhead = claim.last > Math.max(now, claim.lastPast);
+        const kept = isAhead && keptBytesLeft > 0 ? lineOf({ ...claim, lastPast: Math.max(now, earliest) }) : "";
+        keptBytesLeft -= kept.length;
+        this.#table.change(bucket, [
+          kept === "" ? ["forgetOldest", isAhead ? earliest : claim.last] : ["replace", kept],
+        ]);
+      }
     }
   }
 }
@@ -96,7 +115,7 @@ class Bucket implements WindowContent {
   readonly latest: undefined;
   /** Least recent first. Each line begins with a semicolon. */
   #lines = "";
-  #oldest: number | null = null;
+  #oldest: Claim | null = null;
   /** The latest forgotten period of each layout and spelling. */
   readonly #forgotten = new Map<string, ClaimChange & { 0: "forgotten" }>();
 
@@ -109,9 +128,13 @@ class Bucket implements WindowContent {
     return this.#lines.length + forgottenBytes * this.#forgotten.size;
   }
 
-  /** The `lastPast` of the least recent claim; Infinity if there is no claim. */
-  get oldest(): number {
-    return (this.#oldest ??= this.#lines === "" ? Infinity : this.#claimAt(0).lastPast);
+  /** The least recent claim. */
+  get oldest(): Claim | null {
+    return (this.#oldest ??= this.#lines === "" ? null : this.#claimAt(0));
+  }
+
+  get claims(): Claim[] {
+    return this.claimsOf("");
   }
 
   claimsOf(row: string): Claim[] {
@@ -124,22 +147,21 @@ class Bucket implements WindowContent {
   unknownUntil({ layout, spelledBy }: Pick<Claim, "layout" | "spelledBy">): number {
     let latest = -Infinity;
     for (const [, otherLayout, otherSpelledBy, until] of this.#forgotten.values())
-      if (otherLayout === layout && (spelledBy === "" || otherSpelledBy !== spelledBy))
-        latest = Math.max(latest, until);
+      if (otherLayout === layout && !isSpelledAlike(spelledBy, otherSpelledBy)) latest = Math.max(latest, until);
     return latest;
   }
 
   apply(change: ClaimChange): void {
     this.#oldest = null;
-    if (change[0] === "append") this.#lines += change[1];
+    if (change[0] === "set") this.#lines = change[1];
     else if (change[0] === "replace") this.#replace(change[1]);
-    else if (change[0] === "forgetOldest") this.#forgetOldest();
+    else if (change[0] === "forgetOldest") this.#forgetOldest(change[1]);
     else if (change[3] > (this.#forgotten.get(`${change[1]} ${change[2]}`)?.[3] ?? -Infinity))
       this.#forgotten.set(`${change[1]} ${change[2]}`, change);
   }
 
   snapshot(): readonly ClaimChange[] {
-    return [...this.#forgotten.values(), ["append", this.#lines]];
+    return [...this.#forgotten.values(), ["set", this.#lines]];
   }
 
   #replace(line: string): void {
@@ -149,13 +171,14 @@ class Bucket implements WindowContent {
     this.#lines = (at < 0 ? [lines, line] : [lines.slice(0, at), lines.slice(this.#endOf(at)), line]).join("");
   }
 
-  #forgetOldest(): void {
-    const { row, key, layout, spelledBy, lastPast } = this.#claimAt(0);
+  #forgetOldest(until: number): void {
+    const { row, key, layout, spelledBy } = this.#claimAt(0);
+    const known = [...this.#forgotten.values()].filter(([, other]) => other === layout);
+    const fits = known.length < spellingsMax || this.#forgotten.has(`${layout} ${spelledBy}`);
     this.#lines = this.#lines.slice(this.#endOf(0));
-    this.apply(["forgotten", layout, spelledBy, lastPast]);
+    this.apply(["forgotten", layout, fits ? spelledBy : noSpelling, until]);
     for (const other of this.claimsOf(row))
-      if (other.key !== key && other.unknownUntil < lastPast)
-        this.#replace(lineOf({ ...other, unknownUntil: lastPast }));
+      if (other.key !== key && other.unknownUntil < until) this.#replace(lineOf({ ...other, unknownUntil: until }));
   }
 
   #claimAt(start: number): Claim {

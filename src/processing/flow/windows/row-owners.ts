@@ -2,13 +2,13 @@
 // then have the same row in one period: after an edit, when a device reports under another key, or when the columns are
 // too few. The first result gets the row, and the result of another key is rejected, because it would delete readings.
 import { isObject } from "../../../foundation/base/mod.ts";
-import { qualified } from "../../../foundation/protocol/mod.ts";
 import { type MessageNames, plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
 import type { Fields } from "../steps/step-compiler.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { digestOf } from "./recent-ids.ts";
 import { type Claim, RowClaims } from "./row-claims.ts";
+import { spellingOf } from "./row-spelling.ts";
 import type { TimeWindows } from "./time-windows.ts";
 import type { WindowTable } from "./window-table.ts";
 
@@ -37,7 +37,7 @@ const cure = "add key, and any tenant, to the upsert or the tags, and retry";
 /** Why a result is rejected. */
 const refusals = {
   taken: `window: another key has the row of this period; ${cure}`,
-  unknown: `window: max_bytes is too low to tell whether another key has the row of this period; ${cure}`,
+  unknown: `window: the flow has forgotten whether another key has the row of this period; ${cure}`,
 } as const;
 
 /** Equal digests of different layouts would only reject more results after claims have been forgotten. */
@@ -70,8 +70,11 @@ export class RowOwners {
   }
 
   /** Returns a function that gives a row to the key of a result. It returns null, or why the result is rejected. */
-  claimsFor(rowLayout: RowLayout): (message: StepMessage, values: Values) => string | null {
-    const layout = digestOf(JSON.stringify([rowLayout.table, rowLayout.columns])).slice(0, layoutCharacters);
+  claimsFor(given: RowLayout): (message: StepMessage, values: Values) => string | null {
+    // An edit may name the same table with its schema, or list the same columns in another order.
+    const columns = given.columns.toSorted((one, other) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
+    const identity = digestOf(JSON.stringify([given.table.split(".").at(-1), columns]).toLowerCase());
+    const [rowLayout, layout] = [{ ...given, columns }, identity.slice(0, layoutCharacters)];
     return (message, values) => {
       const window = message.source.result?.window;
       if (window === undefined) return null;
@@ -80,9 +83,10 @@ export class RowOwners {
       if (row === null) return null;
       // A row without a period has the latest result of any device, so only the keys of one topic compete for it.
       const isShared = rowLayout.mayCombine || !row.hasPeriod;
-      const name = digestOf(JSON.stringify([rowLayout.table, rowLayout.columns, row.texts, isShared && topic]));
-      const hasTopic = isShared && digestOf(message.names.topic) === topic;
-      const spelledBy = spellingOf(key, message.tenant, hasTopic ? [...row.texts, message.names.topic] : row.texts);
+      const name = digestOf(JSON.stringify([identity, row.texts, isShared && topic]));
+      const sender = { tenant: message.tenant, topic: message.names.topic };
+      const hasTopic = isShared && digestOf(sender.topic) === topic;
+      const spelledBy = spellingOf(key, sender, hasTopic ? [...row.texts, sender.topic] : row.texts);
       const at = Math.floor(message.receivedAt);
       return this.#claim({ row: name, key, layout, spelledBy, readings: row.readings }, start, at);
     };
@@ -117,19 +121,6 @@ export class RowOwners {
     if (start < first || start > last) return false;
     return this.#windows.recordOf(key) === undefined || this.#windows.withPeriod(key, start) !== undefined;
   }
-}
-
-/** The name of a key in its claims. They outlast the deletion of a tenant, so they must not name its devices. */
-export function ownerOf(tenant: string | undefined, keyJson: string): string {
-  return tenant === undefined ? keyJson : `#${digestOf(qualified(tenant, keyJson))}`;
-}
-
-/** See {@link Claim.spelledBy}. */
-function spellingOf(key: string, tenant: string | undefined, texts: readonly string[]): string {
-  const ofKey = texts.findIndex((text) => [JSON.stringify(text), text].some((json) => ownerOf(tenant, json) === key));
-  if (ofKey < 0) return "";
-  if (tenant === undefined) return `${ofKey}`;
-  return texts.includes(tenant) ? `${ofKey}.${texts.indexOf(tenant)}` : "";
 }
 
 /** Results that write different columns complete one row. */
