@@ -89,6 +89,12 @@ export class Program {
     await this.#client.endAsync();
   }
 
+  /** Stops responding, like a device whose network has failed. The broker gets neither a FIN nor a reset. */
+  fallSilent(): void {
+    this.#client.stream.unpipe();
+    this.#client.stream.allowHalfOpen = true;
+  }
+
   /** Loses the connection permanently. */
   die(): void {
     this.#client.stream.destroy();

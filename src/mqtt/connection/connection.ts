@@ -319,8 +319,7 @@ export class Connection implements ChannelOwner, ClientWriter {
     this.#sendPendingConnack();
     if (this.#session !== null) {
       const end = { reasonCode: ReasonCode.sessionTakenOver, takenOverBy };
-      // A client that has closed its connection does not compete for the identifier.
-      if (!this.input.isCloseDeferred) this.context.takeovers.begin(this);
+      this.context.takeovers.begin(this);
       this.context.departed.onSessionLeft(this);
       recordEnd(this, this.#session, end);
       notifyDisconnected(this, this.#session, end);

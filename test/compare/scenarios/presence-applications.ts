@@ -18,6 +18,7 @@ async function birthAndWill(stage: Stage): Promise<void> {
       for (const life of upTo(4)) {
         // The broker may notice the end of a connection only at its takeover.
         if (life % 2 === 0) previous?.die();
+        else previous?.fallSilent();
         const options = { lastWill: [`${plug}/LWT`, "Offline"], reconnectPeriod: 0 } as const;
         previous = await stage.program(`plug${plug}`, [], options);
         await previous.retain(`${plug}/LWT`, "Online");

@@ -304,7 +304,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
   deferClose(close: () => void): boolean {
     this.#deferredClose = this.#precedesClose() ? close : null;
     if (this.#deferredClose === null) return false;
-    if (this.#state.name === "leftover") this.#state.leftover.endInput();
+    if (this.#state.name === "leftover") this.#state.leftover.onClientLeft();
     else if (this.connection.session !== null) this.connection.context.departed.addClosed(this.connection);
     return true;
   }

@@ -109,6 +109,12 @@ export class LeftoverInput extends ConnectionTimer {
   /** Call after the client's DISCONNECT, which no valid packet follows. */
   onDisconnect(): void {
     this.#isFull = true;
+    this.onClientLeft();
+  }
+
+  /** Call when the client has ended its input. */
+  onClientLeft(): void {
+    if (!this.hasEnded) this.connection.context.takeovers.cancel(this.connection);
     this.endInput();
   }
 
