@@ -18,7 +18,7 @@ export interface Claim {
   readonly spelledBy: string;
   readonly first: number;
   readonly last: number;
-  /** Like `last`, without the periods that a wrong clock has put into the future. It decides what is forgotten first. */
+  /** Like `last`, without the periods that a wrong clock has put into the future. */
   readonly lastPast: number;
   /** A forgotten claim may have the row up to this period. */
   readonly unknownUntil: number;
@@ -86,8 +86,8 @@ export class RowClaims implements WindowKind<Bucket> {
   }
 
   /**
-   * Forgets the earliest periods first, in whichever bucket. A future period cannot be closed for other keys, whose real
-   * readings are still to come. Such claims therefore stay, unless a tenth of all claims would have to.
+   * Forgets the earliest periods first, in whichever bucket. A future period cannot be closed for other keys, whose
+   * real readings are still to come. Claims on the future therefore stay, up to a tenth of the limit.
    */
   #forgetDownTo(bytesMax: number, now: number): void {
     const step = this.#step;
