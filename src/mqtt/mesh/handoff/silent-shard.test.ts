@@ -242,6 +242,25 @@ test("a late claim closes the older connection without publishing its retained w
   );
 });
 
+test("leftover input outdates no will when a later claim of its client has had no response", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path, { max_messages_per_second: 10 });
+  const watcher = await cluster.persistent(0, "watcher");
+  watcher.subscribe("status", { qos: 0 });
+  for (const [number, shard] of [1, 0, 1].entries()) {
+    const will = { topic: "status", payload: Buffer.from(`${number}`), qos: 0, retain: false, properties: {} } as const;
+    const client = await connect(cluster, shard, { will }, 100);
+    for (let count = 0; count < 40; count++) client.publish("readings", "");
+    await cluster.settled();
+  }
+  watcher.take();
+  separate(cluster, "hold");
+  await connect(cluster, 0, {}, 500);
+  separate(cluster, "release");
+  await elapse(cluster, 14_000);
+  assert.deepEqual(watcher.words(), ["0 qos0", "1 qos0", "2 qos0"]);
+});
+
 test("a successor does not publish the will of a client that reconnected during the failover", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);

@@ -107,9 +107,10 @@ export class WillOrder implements WillPeers {
     this.#mesh.loop.wake();
   }
 
-  beginsPublishing(clientId: string): void {
+  beginsPublishing({ clientId, claimedAt }: Pick<DueWill, "clientId" | "claimedAt">): void {
     const claim = this.unanswered.get(clientId);
-    if (claim?.shard !== this.#mesh.shard || claim.hasPublished) return;
+    // Leftover input precedes the claim, and so do the wills of the connections between them.
+    if (claim?.shard !== this.#mesh.shard || claim.hasPublished || claimedAt < claim.timestamp) return;
     claim.hasPublished = true;
     this.#broadcast(Record.published, claim);
   }

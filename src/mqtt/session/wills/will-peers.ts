@@ -29,7 +29,7 @@ export interface WillPeers {
   /** Calls `then` once no message from another shard can overtake the messages that this shard has published. */
   afterSettling(then: () => void): void;
   /** Call before the first message of a session. */
-  beginsPublishing(clientId: string): void;
+  beginsPublishing(session: Pick<DueWill, "clientId" | "claimedAt">): void;
   /** Call when a connection that has published ends, and after its will. */
   endsPublishing(clientId: string): void;
   /** Asks the other shards to discard the client's announced wills, because its messages cannot wait for them. */

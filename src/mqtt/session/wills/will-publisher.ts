@@ -165,7 +165,7 @@ export class WillPublisher {
     }
     if (!session.hasPublished) {
       session.hasPublished = true;
-      this.#peers?.beginsPublishing(clientId);
+      this.#peers?.beginsPublishing(session);
     }
     return null;
   }
