@@ -145,6 +145,9 @@ test("a rule that is saved on one node travels with its schema and the schema's 
   mkdirSync(at("types"));
   writeFileSync(at("a.proto"), 'syntax = "proto3"; import "types/b.proto"; message A { int32 n = 1; B b = 2; }');
   writeFileSync(at("types/b.proto"), 'syntax = "proto3"; message B {}');
+  // A rule that arrives between the two probes refuses the second probe even without its schema.
+  for (const name of ["small.yaml", "a.proto", "types/b.proto"].map((each) => `akasa-data/managed/rules/${each}`))
+    await eventually(() => assert.equal(second.read(name), first.read(name)));
   await eventually(() => refusesLargeValues(second));
 });
 
