@@ -37,5 +37,6 @@ scenario(
       });
     }
   },
-  { within: 240_000 },
+  // The ticks of three days take more than a minute of CPU time, and cluster tests run at a higher priority.
+  { within: 720_000 },
 );
