@@ -63,9 +63,11 @@ export class MeshReceiver {
   }
 
   #mustWait(from: number, after: number): boolean {
-    const { buffers, messages } = this.#mesh;
+    const { buffers, messages, receipts } = this.#mesh;
     const buffer = buffers.of(from) as ReorderBuffer;
-    return buffer.mustWait(after, messages.publication.publisherId) || this.#passesFailedCommit(buffer, after);
+    // A stopped shard has no clients, and its receipts cover messages that still wait, so later messages pass them.
+    const publisherId = receipts.isStopped ? null : messages.publication.publisherId;
+    return buffer.mustWait(after, publisherId) || this.#passesFailedCommit(buffer, after);
   }
 
   #passesFailedCommit(buffer: ReorderBuffer, after: number): boolean {

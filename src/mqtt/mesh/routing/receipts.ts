@@ -36,6 +36,11 @@ export class Receipts {
     this.#mesh = mesh;
   }
 
+  /** True after {@link stop}, outside a cluster. */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
   /** True if {@link onTick} has nothing to do. */
   get isIdle(): boolean {
     return this.#left.size === 0 && this.#mesh.forwarding?.sent.isEmpty !== false;
