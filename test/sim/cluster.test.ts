@@ -27,6 +27,10 @@ test(`a simulated cluster with several shards per node loses no message (seeds f
   assert.ok((await runHistory({ seed: seed + 1, shards: [3, 1, 2] })) > 0);
 });
 
+test("a shard that stops for a failback takes further messages of a waiting publisher (seed 781638554)", async () => {
+  assert.ok((await runHistory({ seed: 781_638_554, shards: [2, 1, 2] })) > 0);
+});
+
 test(`no message is lost if one or both nodes of a handoff crash (seeds from ${seed})`, async () => {
   for (let history = 0; history < 2; history++) {
     assert.ok((await runHistory({ seed: seed + history, faults: ["handoff-crash"], deathsOverlap: true })) > 0);
