@@ -1,5 +1,8 @@
 // The periods for which idle and evicted keys have had results. Without them, a key that returns could give such a
 // period a second result from fewer readings.
+//
+// The periods of the oldest keys become final for all unknown keys. A wrong clock must not exclude the future readings
+// of those keys, so a key with a future period keeps its record until then. Without room, the wrong clock is refused.
 import { qualified, tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { PeriodBounds } from "./period-bounds.ts";
 import { finalRanges, type PeriodChange, Periods } from "./periods.ts";
@@ -10,50 +13,84 @@ const otherKeys = "*";
 
 const join: PeriodChange = ["join", finalRanges.min];
 
+/** A search for the records whose time has come reads all of them. */
+const searchMilliseconds = 60_000;
+
 /** The final ranges of the keys that a step with `seconds` has released. */
 export class ForgottenKeys implements WindowKind<Periods> {
-  readonly step: StepWindows<Periods>;
+  readonly steps: readonly StepWindows<Periods>[];
+  readonly #recent: StepWindows<Periods>;
+  /** The keys with future periods that have left `#recent`. They have as much room again. */
+  readonly #ahead: StepWindows<Periods>;
   readonly #table: WindowTable;
   readonly #bounds: PeriodBounds;
+  #searchedAt = -Infinity;
+  /** The arrival of the current reading. */
+  #now = -Infinity;
 
   constructor(table: WindowTable, bytesMax: number, bounds: PeriodBounds) {
     this.#bounds = bounds;
     this.#table = table;
-    this.step = table.addRecords("forgotten", { bytesMax }, this);
+    this.#recent = table.addRecords("forgotten", { bytesMax }, this);
+    this.#ahead = table.addRecords("forgottenAhead", { bytesMax: Infinity }, this);
+    this.steps = [this.#recent, this.#ahead];
   }
 
   create(): Periods {
     return new Periods();
   }
 
+  recordOf(key: string): Window<Periods> | undefined {
+    return this.#recent.windows.get(key) ?? this.#ahead.windows.get(key);
+  }
+
   /** The periods for which a key without windows may have had results. */
   find(key: string): Periods | undefined {
-    const { windows } = this.step;
-    return (windows.get(key) ?? windows.get(qualified(tenantOf(key), otherKeys)))?.content;
+    return (this.recordOf(key) ?? this.#recent.windows.get(qualified(tenantOf(key), otherKeys)))?.content;
   }
 
   /** Call when all windows of the key are final. */
-  add({ key, at, content, number }: Window<Periods>): void {
-    this.#table.put(this.step, { key, at }, [...content.finalChanges(), join]).number = number;
+  add(window: Window<Periods>): void {
+    this.#keep(this.#recent, window);
   }
 
   /** Call when the key has windows again. */
   remove(key: string): void {
-    const known = this.step.windows.get(key);
+    const known = this.recordOf(key);
     if (known !== undefined) this.#table.delete(known);
   }
 
-  /** Makes the periods of a key final for all unknown keys. A wrong clock must not exclude their future readings. */
-  release({ key, at, content }: Window<Periods>): void {
-    const [, end] = this.#bounds.around(at);
-    const past = content
-      .finalChanges()
-      .map(([action, start, milliseconds]): PeriodChange => [action, start, Math.min(milliseconds, end - start)]);
-    const others = { key: qualified(tenantOf(key), otherKeys), at };
-    this.#table.change(this.#table.touch(this.step, others), [...past, join]);
+  /** False if no further key can be remembered until a future period. Call this for each reading, before `find`. */
+  hasRoomAhead(at: number): boolean {
+    this.#now = at;
+    const [ahead, { bytesMax }] = [this.#ahead, this.#recent];
+    if (ahead.bytes >= bytesMax && Math.abs(at - this.#searchedAt) >= searchMilliseconds) {
+      this.#searchedAt = at;
+      for (const window of ahead.windows.values()) {
+        if (window.content.end > at) continue;
+        this.#closeForOthers(window);
+        this.#table.delete(window);
+      }
+    }
+    return ahead.bytes < bytesMax;
+  }
+
+  release(window: Window<Periods>): void {
+    const isAhead = window.content.end > Math.max(this.#now, this.#bounds.around(window.at)[1]);
+    if (isAhead) this.#keep(this.#ahead, window);
+    else this.#closeForOthers(window);
   }
 
   mustStay({ key }: Window<Periods>): boolean {
     return key === qualified(tenantOf(key), otherKeys);
+  }
+
+  #keep(step: StepWindows<Periods>, { key, at, content, number }: Window<Periods>): void {
+    this.#table.put(step, { key, at }, [...content.finalChanges(), join]).number = number;
+  }
+
+  #closeForOthers({ key, at, content }: Window<Periods>): void {
+    const others = { key: qualified(tenantOf(key), otherKeys), at };
+    this.#table.change(this.#table.touch(this.#recent, others), [...content.finalChanges(), join]);
   }
 }

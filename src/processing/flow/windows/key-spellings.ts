@@ -46,7 +46,7 @@ export class KeySpellings {
   }
 
   #currentIndex(): Map<string, readonly string[]> {
-    const tables = [this.#windows.step.windows, this.#windows.forgotten.step.windows];
+    const tables = [this.#windows.step, ...this.#windows.forgotten.steps].map(({ windows }) => windows);
     const keys = tables.reduce((sum, { size }) => sum + size, 0);
     if (this.#index !== null && this.#index.size <= 2 * keys + slackKeys) return this.#index;
     const index = new Map<string, readonly string[]>();

@@ -38,7 +38,7 @@ export class KeyVersions {
   open(): void {
     if (this.#earlier !== null) return;
     this.#earlier = new Map();
-    const steps = [this.#windows.step, this.#windows.forgotten.step];
+    const steps = [this.#windows.step, ...this.#windows.forgotten.steps];
     const used = new Set(steps.flatMap(({ windows }) => Array.from(windows.values(), ({ number }) => number)));
     for (const entry of this.#step.windows.values()) {
       const version = versionOf(entry.key);

@@ -112,6 +112,11 @@ export class Periods implements WindowContent {
     return this.all.at(-1)?.chunks.at(-1);
   }
 
+  /** No window and no final range ends after this time. */
+  get end(): number {
+    return Math.max(this.#end, this.#final.at(-1) ?? -Infinity);
+  }
+
   /** The window that contains a time. */
   find(time: number): Period | undefined {
     return time >= this.#end ? undefined : this.all.findLast(({ start, end }) => time >= start && time < end);

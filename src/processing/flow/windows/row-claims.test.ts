@@ -5,8 +5,9 @@ import { describe, it } from "node:test";
 import { upsertOf, WindowedFlow } from "../../../../test/fixtures/flow/windowed-flow.ts";
 import { silentLogger } from "../../../foundation/base/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
+import type { Claim } from "./claim-bucket.ts";
 import { digestOf } from "./recent-ids.ts";
-import { type Claim, RowClaims } from "./row-claims.ts";
+import { RowClaims } from "./row-claims.ts";
 import { movedRecord } from "./window-log.ts";
 import { WindowTable } from "./window-table.ts";
 
@@ -76,12 +77,79 @@ describe("a flow that has forgotten its oldest rows", () => {
     assert.deepEqual(await report(setup, ["late"], 61), [100, 0]);
   });
 
-  it("writes the rows of new devices after it has forgotten a device with a wrong clock", async () => {
+  it("writes the rows of new devices beside a device with a wrong clock", async () => {
     await using setup = flowOf({ ...byTopic, device: "topic + '!'" });
     await setup.send([{ device: "wrong", time: setup.now + 1e8, metrics }], "wrong");
     await setup.wait(130);
     for (const name of ["a", "b", "c", "d"])
       assert.deepEqual(await report(setup, fleetOf(name, 25), setup.now), [2500, 0]);
+  });
+});
+
+describe("a flow with more future rows than it can remember", () => {
+  const unspelled = { ...byTopic, device: "topic + '!'" };
+
+  /** Returns the numbers of rows and dead letters of 60 devices, which together exceed the claims. */
+  const flood = (setup: WindowedFlow, time: number) => report(setup, fleetOf("wrong", 60), time);
+
+  for (const [name, upsert] of Object.entries({ "without the key": unspelled, "with the key": byTopic })) {
+    it(`lets no other key replace a row, in a table ${name}`, async () => {
+      await using setup = flowOf(upsert);
+      const time = setup.now + 7200;
+      await flood(setup, time);
+      await churn(setup);
+      setup.edit(steps, "1");
+      const written = new Set(setup.rows.map(({ topic }) => topic));
+      const whole = fleetOf("wrong", 60).filter((topic) => written.has(topic));
+      // The last of these devices may have had room for only some of its rows.
+      for (const topic of [whole[0], whole.at(-2)])
+        assert.deepEqual(await report(setup, ["second"], time, topic), [0, 100]);
+    });
+  }
+
+  it("makes dead letters of the further future rows, and writes them once the key is a column", async () => {
+    await using setup = flowOf(unspelled);
+    const [rows = 0, deadLetters = 0] = await flood(setup, setup.now + 7200);
+    assert.ok(rows > 3000 && deadLetters > 1000 && rows + deadLetters === 6000, `${rows} and ${deadLetters}`);
+    setup.sink = upsertOf({ ...unspelled, name: "key" });
+    await setup.edit(steps, "1").retryDeadLetters(deadLetters);
+    await setup.wait(0);
+    assert.deepEqual([setup.rows.length, setup.flow.read().deadLetters], [6000, 0]);
+  });
+
+  it("writes the rows of new devices whose clocks are right", async () => {
+    await using setup = flowOf(unspelled);
+    await flood(setup, setup.now + 300);
+    for (const name of ["a", "b", "c", "d"])
+      assert.deepEqual(await report(setup, fleetOf(name, 25), setup.now), [2500, 0]);
+  });
+
+  it("writes the further periods of the future rows that it has", async () => {
+    await using setup = flowOf(unspelled);
+    await flood(setup, setup.now + 7200);
+    assert.deepEqual(await report(setup, fleetOf("wrong", 10), setup.now + 7200), [1000, 0]);
+  });
+
+  it("writes all rows of a fleet that is two hours ahead if a column has the key", async () => {
+    await using setup = flowOf();
+    for (let round = 0; round < 2; round++) assert.deepEqual(await flood(setup, setup.now + 7200), [6000, 0]);
+  });
+
+  it("writes all rows of a fleet that is two hours ahead if a column has its topic level", async () => {
+    const anyTopic: StepDefinition[] = steps.with(1, {
+      window: { seconds: 60, value: "payload.metrics", max_bytes: 4e6 },
+    });
+    const sink = upsertOf({ ...byTopic, device: "levels[1]" });
+    await using setup = new WindowedFlow(anyTopic, "1", { sink, from: ["#"] });
+    const topics = fleetOf("plant/wrong", 60);
+    for (let round = 0; round < 2; round++) assert.deepEqual(await report(setup, topics, setup.now + 7200), [6000, 0]);
+  });
+
+  it("has room again when the time of those rows has come", async () => {
+    await using setup = flowOf(unspelled);
+    await flood(setup, setup.now + 7200);
+    await setup.broker.advance(7200);
+    assert.deepEqual(await report(setup, fleetOf("next", 25), setup.now + 7200), [2500, 0]);
   });
 });
 
@@ -93,7 +161,7 @@ describe("the claims of a step", () => {
     spelledBy: "",
     first: 0,
     last: row,
-    lastPast: row,
+    isAhead: false,
     unknownUntil: -Infinity,
     readings: null,
     ...more,
@@ -108,7 +176,7 @@ describe("the claims of a step", () => {
   for (const readings of [null, [], [""], ["a,b", ";|", "温度"]]) {
     it(`keep any key and the columns ${JSON.stringify(readings)} through a restart`, () => {
       const { table, claims } = open();
-      const claim = claimOf(5, { key: '";|,%温度"', first: -60_000, lastPast: -120_000, unknownUntil: -7, readings });
+      const claim = claimOf(5, { key: '";|,%温度"', first: -60_000, isAhead: true, unknownUntil: -7, readings });
       claims.put(claim, 0);
       assert.deepEqual(open(table.takeChanges().appended).claims.of(claim.row), [claim]);
     });
@@ -130,7 +198,7 @@ describe("the claims of a step", () => {
     const [target, moved] = [open(), open()];
     const own = claimOf(0, { key: '"second"' });
     target.claims.put(own, 0);
-    moved.claims.put(claimOf(0, { last: 120, lastPast: 120 }), 0);
+    moved.claims.put(claimOf(0, { last: 120 }), 0);
     for (let row = 1; row < 40_000; row++) moved.claims.put(claimOf(row), 0);
     const records = [
       ...target.table.takeChanges().appended,
@@ -141,11 +209,22 @@ describe("the claims of a step", () => {
     assert.ok((merged?.unknownUntil ?? 0) >= 120);
   });
 
+  it("forget the future claims whose time has come before any later claim", () => {
+    const { claims } = open();
+    const current = claimOf(-1, { last: 500_000 });
+    claims.put(current, 0);
+    for (let row = 0; row < 10_000; row++) claims.put(claimOf(row + 1e6, { last: 400_000 }), 0);
+    let count = 0;
+    while (claims.put(claimOf(count, { last: 300_000, isAhead: true }), 0)) count++;
+    assert.ok(claims.put(claimOf(count, { last: 900_000, isAhead: true }), 500_000));
+    assert.deepEqual([claims.of(current.row), claims.of(claimOf(0).row)], [[current], []]);
+  });
+
   it("pass the periods of a forgotten key on to the other keys of its row", () => {
     const { claims } = open();
     const second = claimOf(0, { key: '"second"' });
     claims.put(second, 0);
-    claims.put(claimOf(0, { last: 120, lastPast: 120 }), 0);
+    claims.put(claimOf(0, { last: 120 }), 0);
     for (let row = 1; row < 40_000; row++) {
       claims.put(claimOf(row), 0);
       if (row % 100 !== 0) continue;

@@ -1,72 +1,51 @@
-// Which keys have written which rows. A flow has many more rows than keys if a result has several rows, so the claims
-// are lines of a few strings, which take a tenth of the memory of separate records.
+// Which keys have written which rows.
 //
 // When the claims reach their limit, the least recent claims are forgotten, and only the latest of their periods is
 // kept. Up to that period, a new claim cannot know whether its row is free.
+//
+// To forget a future period would close it for other keys, whose real readings are still to come. Claims on the future
+// therefore have their own room, and stay until their time. When that room is full, the wrong clock is refused.
+import { type Claim, ClaimBucket, lineOf, linesOf, type Spelling } from "./claim-bucket.ts";
 import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
-import { bytesOf, type WindowContent } from "./window-content.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
-
-/** A key's use of a row. Periods are given by their starts, in milliseconds since 1970. */
-export interface Claim {
-  /** The digest of the row, independently of its period. */
-  readonly row: string;
-  readonly key: string;
-  /** A digest of the table and the columns of the row key. Rows with different layouts are different rows. */
-  readonly layout: string;
-  /** See `spellingOf`. */
-  readonly spelledBy: string;
-  readonly first: number;
-  readonly last: number;
-  /** Like `last`, without the periods that a wrong clock has put into the future. */
-  readonly lastPast: number;
-  /** A forgotten claim may have the row up to this period. */
-  readonly unknownUntil: number;
-  /** The columns that the key has written, except those that only describe the device. Null: all columns. */
-  readonly readings: readonly string[] | null;
-}
-
-type ClaimChange =
-  | readonly [action: "set", lines: string]
-  | readonly [action: "replace", line: string]
-  | readonly [action: "forgetOldest", until: number]
-  | readonly [action: "forgotten", layout: string, spelledBy: string, until: number];
 
 /** Stored data depends on this number. */
 const bucketCount = 512;
 
-/** The memory of an entry in the map of forgotten periods. */
-const forgottenBytes = 200;
-
-/** Further spellings of a layout in a bucket count as no spelling. */
-const spellingsMax = 8;
-
-/** The claims get this share of the step's `max_bytes` in addition. */
+/** The claims get this share of the step's `max_bytes` in addition, and so do the claims on the future. */
 const share = { divisor: 4, bytesMin: 1_000_000 } as const;
 
+/** A search for the claims whose time has come reads all claims. */
+const searchMilliseconds = 60_000;
+
 /** The claims of the rows of a step with `seconds`. */
-export class RowClaims implements WindowKind<Bucket> {
-  readonly #step: StepWindows<Bucket>;
+export class RowClaims implements WindowKind<ClaimBucket> {
+  readonly #step: StepWindows<ClaimBucket>;
   readonly #table: WindowTable;
   readonly #bytesMax: number;
+  /** The memory of the claims on the future; null if it must be counted again. */
+  #aheadBytes: number | null = null;
+  #searchedAt = -Infinity;
+  /** The spelling that all rows of a layout have, or `noSpelling`. Null until it is needed. */
+  #spellings: Map<string, string> | null = null;
 
   /** @param bytesMax the `max_bytes` of the step */
   constructor(table: WindowTable, bytesMax: number) {
     this.#table = table;
     this.#bytesMax = Math.max(share.bytesMin, bytesMax / share.divisor);
-    this.#step = table.addStep("claims", { bytesMax: Infinity, idsMax: 0, idleMillisecondsMax: Infinity }, this);
+    this.#step = table.addStep("rows", { bytesMax: Infinity, idsMax: 0, idleMillisecondsMax: Infinity }, this);
   }
 
-  create(): Bucket {
-    return new Bucket();
+  create(): ClaimBucket {
+    return new ClaimBucket();
   }
 
-  merge(moved: Window<Bucket>, own: Window<Bucket>): void {
+  merge(moved: Window<ClaimBucket>, own: Window<ClaimBucket>): void {
     // Either flow may have forgotten another key of the other flow's rows.
-    const linesOf = ({ claims }: Bucket, other: Bucket): string[] =>
-      claims.map((each) => lineOf({ ...each, unknownUntil: Math.max(each.unknownUntil, other.unknownUntil(each)) }));
-    const lines = [...linesOf(moved.content, own.content), ...linesOf(own.content, moved.content)].join("");
-    this.#table.change(own, [...moved.content.snapshot(), ["set", lines]]);
+    const claimsOf = ({ claims }: ClaimBucket, other: ClaimBucket): Claim[] =>
+      claims.map((each) => ({ ...each, unknownUntil: Math.max(each.unknownUntil, other.unknownUntil(each)) }));
+    const claims = [...claimsOf(moved.content, own.content), ...claimsOf(own.content, moved.content)];
+    this.#table.change(own, [...moved.content.snapshot(), ["set", ...linesOf(claims)]]);
   }
 
   of(row: string): readonly Claim[] {
@@ -78,144 +57,69 @@ export class RowClaims implements WindowKind<Bucket> {
     return this.#step.windows.get(bucketOf(claim.row))?.content.unknownUntil(claim) ?? -Infinity;
   }
 
-  /** Adds a claim, or replaces the claim with the same row, key and spelling. @param at milliseconds since 1970 */
-  put(claim: Claim, at: number): void {
-    this.#table.put(this.#step, { key: bucketOf(claim.row), at }, [["replace", lineOf(claim)]]);
+  /**
+   * Adds a claim, or replaces the claim with the same row, key and spelling.
+   * @param at milliseconds since 1970
+   * @returns false if the claim is on the future, and has no room
+   */
+  put(claim: Claim, at: number): boolean {
+    const [key, line] = [bucketOf(claim.row), lineOf(claim)];
+    const hasRoom = !claim.isAhead || this.#hasRoomAhead(claim, at);
+    if (this.#spellings !== null) noteSpelling(this.#spellings, claim);
+    if (!hasRoom && !this.#isSpelledLikeAll(claim)) return false;
+    const total = this.#countAheadBytes() - (this.#step.windows.get(key)?.content.aheadBytes ?? 0);
+    const bucket = this.#table.put(this.#step, { key, at }, [[hasRoom ? "replace" : "forget", line]]);
+    this.#aheadBytes = total + bucket.content.aheadBytes;
     // Frees more than necessary, so that the next claims need not search again.
-    if (this.#step.bytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax, at);
+    if (this.#step.bytes - this.#aheadBytes > this.#bytesMax)
+      this.#forgetDownTo(0.99 * this.#bytesMax + this.#aheadBytes);
+    return true;
   }
 
-  /**
-   * Forgets the earliest periods first, in whichever bucket. A future period cannot be closed for other keys, whose
-   * real readings are still to come. Claims on the future therefore stay, up to a tenth of the limit.
-   */
-  #forgetDownTo(bytesMax: number, now: number): void {
+  #hasRoomAhead({ row, key, spelledBy, readings }: Claim, at: number): boolean {
+    if (this.#countAheadBytes() < this.#bytesMax) return true;
+    const own = this.of(row).find((claim) => claim.isAhead && claim.key === key && claim.spelledBy === spelledBy);
+    if (own !== undefined && (own.readings?.length ?? 0) >= (readings?.length ?? 0)) return true;
+    if (Math.abs(at - this.#searchedAt) < searchMilliseconds) return false;
+    for (const bucket of this.#step.windows.values()) this.#table.change(bucket, [["reach", at]]);
+    [this.#searchedAt, this.#aheadBytes] = [at, null];
+    return this.#countAheadBytes() < this.#bytesMax;
+  }
+
+  /** True if forgetting the claim would close its period for none of the keys that the flow has had. */
+  #isSpelledLikeAll(claim: Claim): boolean {
+    if (this.#spellings === null) {
+      this.#spellings = new Map();
+      for (const { content } of this.#step.windows.values())
+        for (const each of content.spellings) noteSpelling(this.#spellings, each);
+      noteSpelling(this.#spellings, claim);
+    }
+    return this.#spellings.get(claim.layout) !== noSpelling;
+  }
+
+  #countAheadBytes(): number {
+    const { windows } = this.#step;
+    return (this.#aheadBytes ??= [...windows.values()].reduce((sum, { content }) => sum + content.aheadBytes, 0));
+  }
+
+  /** Forgets the earliest periods first, in whichever bucket. */
+  #forgetDownTo(bytesMax: number): void {
     const step = this.#step;
     const buckets = [...step.windows.values()];
-    let keptBytesLeft = bytesMax / 10;
     while (step.bytes > bytesMax) {
-      const earliest = Math.min(...buckets.map(({ content }) => content.oldest?.lastPast ?? Infinity));
-      for (const bucket of buckets) {
-        const claim = bucket.content.oldest;
-        if (claim?.lastPast !== earliest || step.bytes <= bytesMax) continue;
-        const isAhead = claim.last > Math.max(now, claim.lastPast);
-        const kept = isAhead && keptBytesLeft > 0 ? lineOf({ ...claim, lastPast: Math.max(now, earliest) }) : "";
-        keptBytesLeft -= kept.length;
-        this.#table.change(bucket, [
-          kept === "" ? ["forgetOldest", isAhead ? earliest : claim.last] : ["replace", kept],
-        ]);
-      }
+      const earliest = Math.min(...buckets.map(({ content }) => content.oldest?.last ?? Infinity));
+      for (const bucket of buckets)
+        if (bucket.content.oldest?.last === earliest && step.bytes > bytesMax)
+          this.#table.change(bucket, [["forgetOldest"]]);
     }
   }
 }
 
-/** The claims of the rows whose digests begin alike. */
-class Bucket implements WindowContent {
-  readonly spareBytes = 0;
-  readonly latest: undefined;
-  /** Least recent first. Each line begins with a semicolon. */
-  #lines = "";
-  #oldest: Claim | null = null;
-  /** The latest forgotten period of each layout and spelling. */
-  readonly #forgotten = new Map<string, ClaimChange & { 0: "forgotten" }>();
-
-  get bytes(): number {
-    return bytesOf("") + this.#lines.length;
-  }
-
-  /** The lines count twice, because a log without room for changes would be rewritten after every few claims. */
-  get exemptBytes(): number {
-    return this.#lines.length + forgottenBytes * this.#forgotten.size;
-  }
-
-  /** The least recent claim. */
-  get oldest(): Claim | null {
-    return (this.#oldest ??= this.#lines === "" ? null : this.#claimAt(0));
-  }
-
-  get claims(): Claim[] {
-    return this.claimsOf("");
-  }
-
-  claimsOf(row: string): Claim[] {
-    const claims: Claim[] = [];
-    for (let at = this.#lines.indexOf(`;${row}`); at >= 0; at = this.#lines.indexOf(`;${row}`, at + 1))
-      claims.push(this.#claimAt(at));
-    return claims;
-  }
-
-  unknownUntil({ layout, spelledBy }: Pick<Claim, "layout" | "spelledBy">): number {
-    let latest = -Infinity;
-    for (const [, otherLayout, otherSpelledBy, until] of this.#forgotten.values())
-      if (otherLayout === layout && !isSpelledAlike(spelledBy, otherSpelledBy)) latest = Math.max(latest, until);
-    return latest;
-  }
-
-  apply(change: ClaimChange): void {
-    this.#oldest = null;
-    if (change[0] === "set") this.#lines = change[1];
-    else if (change[0] === "replace") this.#replace(change[1]);
-    else if (change[0] === "forgetOldest") this.#forgetOldest(change[1]);
-    else if (change[3] > (this.#forgotten.get(`${change[1]} ${change[2]}`)?.[3] ?? -Infinity))
-      this.#forgotten.set(`${change[1]} ${change[2]}`, change);
-  }
-
-  snapshot(): readonly ClaimChange[] {
-    return [...this.#forgotten.values(), ["set", this.#lines]];
-  }
-
-  #replace(line: string): void {
-    const lines = this.#lines;
-    const at = lines.indexOf(line.slice(0, line.indexOf("|") + 1));
-    // Unlike `+`, `join` returns a flat string.
-    this.#lines = (at < 0 ? [lines, line] : [lines.slice(0, at), lines.slice(this.#endOf(at)), line]).join("");
-  }
-
-  #forgetOldest(until: number): void {
-    const { row, key, layout, spelledBy } = this.#claimAt(0);
-    const known = [...this.#forgotten.values()].filter(([, other]) => other === layout);
-    const fits = known.length < spellingsMax || this.#forgotten.has(`${layout} ${spelledBy}`);
-    this.#lines = this.#lines.slice(this.#endOf(0));
-    this.apply(["forgotten", layout, fits ? spelledBy : noSpelling, until]);
-    for (const other of this.claimsOf(row))
-      if (other.key !== key && other.unknownUntil < until) this.#replace(lineOf({ ...other, unknownUntil: until }));
-  }
-
-  #claimAt(start: number): Claim {
-    return claimIn(this.#lines.slice(start, this.#endOf(start)));
-  }
-
-  #endOf(start: number): number {
-    const next = this.#lines.indexOf(";", start + 1);
-    return next < 0 ? this.#lines.length : next;
-  }
+function noteSpelling(spellings: Map<string, string>, { layout, spelledBy }: Spelling): void {
+  const common = spellings.get(layout) ?? spelledBy;
+  spellings.set(layout, isSpelledAlike(common, spelledBy) ? common : noSpelling);
 }
 
 function bucketOf(row: string): string {
   return `${Buffer.from(row, "base64url").readUInt16BE() % bucketCount}`;
-}
-
-/** A line is ASCII and needs no escapes in JSON. The part before `|` identifies the claim. */
-function lineOf({ row, key, layout, spelledBy, first, last, lastPast, unknownUntil, readings }: Claim): string {
-  const periods = [first, last - first, last - lastPast].map((time) => time.toString(36));
-  const unknown = unknownUntil === -Infinity ? "" : unknownUntil.toString(36);
-  const columns = readings === null ? [] : ["", ...readings.map((name) => encodeURIComponent(name))];
-  return `;${row},${encodeURIComponent(key)},${spelledBy}|${[layout, ...periods, unknown, ...columns].join(",")}`;
-}
-
-function claimIn(line: string): Claim {
-  const [row = "", key = "", spelledBy = "", layout = "", ...rest] = line.slice(1).split(/[,|]/);
-  const [first = 0, span = 0, future = 0] = rest.slice(0, 3).map((text) => Number.parseInt(text, 36));
-  const [unknown = "", marker, ...columns] = rest.slice(3);
-  return {
-    row,
-    key: decodeURIComponent(key),
-    layout,
-    spelledBy,
-    first,
-    last: first + span,
-    lastPast: first + span - future,
-    unknownUntil: unknown === "" ? -Infinity : Number.parseInt(unknown, 36),
-    readings: marker === undefined ? null : columns.map((name) => decodeURIComponent(name)),
-  };
 }

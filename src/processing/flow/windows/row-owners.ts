@@ -6,8 +6,9 @@ import { type MessageNames, plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
 import type { Fields } from "../steps/step-compiler.ts";
 import type { StepMessage } from "../steps/step-message.ts";
+import type { Claim } from "./claim-bucket.ts";
 import { digestOf } from "./recent-ids.ts";
-import { type Claim, RowClaims } from "./row-claims.ts";
+import { RowClaims } from "./row-claims.ts";
 import { spellingOf } from "./row-spelling.ts";
 import type { TimeWindows } from "./time-windows.ts";
 import type { WindowTable } from "./window-table.ts";
@@ -38,6 +39,7 @@ const cure = "add key, and any tenant, to the upsert or the tags, and retry";
 const refusals = {
   taken: `window: another key has the row of this period; ${cure}`,
   unknown: `window: the flow has forgotten whether another key has the row of this period; ${cure}`,
+  ahead: `window: the period is in the future, and the flow cannot remember more such rows; raise max_bytes, or ${cure}`,
 } as const;
 
 /** Equal digests of different layouts would only reject more results after claims have been forgotten. */
@@ -104,16 +106,13 @@ export class RowOwners {
     const own = claims.find(({ key, spelledBy }) => key === wanted.key && spelledBy === wanted.spelledBy);
     const unknownUntil = own?.unknownUntil ?? this.#claims.unknownUntil(wanted);
     if (start <= unknownUntil) return refusals.unknown;
-    const { first = start, last = start, lastPast = -Infinity, readings: earlier = [] } = own ?? {};
-    const periods = {
-      first: Math.min(first, start),
-      last: Math.max(last, start),
-      // A wrong clock must not exclude the future results of other keys.
-      lastPast: Math.max(lastPast, start <= at ? start : Math.min(start, this.#windows.periodAround(at)[1])),
-    };
+    const { first = start, last = start, isAhead: wasAhead = false, readings: earlier = [] } = own ?? {};
+    const periods = { first: Math.min(first, start), last: Math.max(last, start) };
+    // The next period is not the future, because a good clock may be a little ahead.
+    const latest = wasAhead ? periods.last : start;
+    const isAhead = latest > at && latest > this.#windows.periodAround(at)[1];
     const readings = earlier && wanted.readings && [...new Set([...earlier, ...wanted.readings])];
-    this.#claims.put({ ...wanted, ...periods, unknownUntil, readings }, at);
-    return null;
+    return this.#claims.put({ ...wanted, ...periods, isAhead, unknownUntil, readings }, at) ? null : refusals.ahead;
   }
 
   /** A key need not have had a window in each period between its first and its last. */

@@ -140,7 +140,7 @@ export class TimeWindows implements WindowKind<Periods> {
 
   /** Returns the windows of a key, or only its final periods if the step has released the key. */
   recordOf(key: string): Window<Periods> | undefined {
-    return this.step.windows.get(key) ?? this.forgotten.step.windows.get(key);
+    return this.step.windows.get(key) ?? this.forgotten.recordOf(key);
   }
 
   periodAround(time: number): readonly [start: number, end: number] {
@@ -192,7 +192,7 @@ export class TimeWindows implements WindowKind<Periods> {
     return keys * typicalPeriodsBytes + this.#intake.bytesMax;
   }
 
-  /** @param identity null if copies are not detected @throws TypeError if the window or its key is too large */
+  /** @param identity null if copies are not detected @throws TypeError if the reading has no room */
   enter(reading: WindowReading, message: StepMessage, identity: ReadingIdentity | null): "entered" | "copy" | "late" {
     const { key, value, at } = reading;
     const time = timeOf(message);
@@ -208,9 +208,12 @@ export class TimeWindows implements WindowKind<Periods> {
         this.fold(known);
       this.shed(known, keyBytesMax);
     }
+    const hasRoomAhead = this.forgotten.hasRoomAhead(at);
     const content = known?.content ?? this.forgotten.find(key);
     const own = content?.find(time);
     if (own === undefined && content?.isFinal(time) === true) return "late";
+    if (!hasRoomAhead && this.#isFirstAhead(content, time, at))
+      throw withSummary(new TypeError("its time is in the future, and too many keys have such times; raise max_bytes"));
     if (known !== undefined && !this.#makeRoom(known, own, value))
       throw withSummary(new TypeError("its window is full; keep less of each reading with the window's value"));
     const [start, end] = own === undefined ? this.#newPeriod(content, time) : [own.start, own.end];
@@ -253,6 +256,12 @@ export class TimeWindows implements WindowKind<Periods> {
     const late = this.#lateInMoves;
     this.#lateInMoves = 0;
     return late;
+  }
+
+  /** True if a time gives a key its first future period. A good clock may reach into the next period. */
+  #isFirstAhead(content: Periods | undefined, time: number, at: number): boolean {
+    const [, end] = this.periodAround(at);
+    return (content?.end ?? end) <= end && time >= this.periodAround(end)[1];
   }
 
   /** The bounds of a new window, which overlaps no window from before an edit. */

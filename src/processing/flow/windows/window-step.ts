@@ -245,8 +245,8 @@ export class WindowStep {
     while ((this.#deletions[0]?.place ?? Infinity) < place) {
       const tenant = this.#deletions.shift()?.tenant ?? "";
       this.#table.forgetTenant(this.#step, tenant);
-      const records = this.#windows instanceof TimeWindows ? this.#windows.forgotten.step : this.#windows.batchIds;
-      this.#table.forgetTenant(records, tenant);
+      const records = this.#windows instanceof TimeWindows ? this.#windows.forgotten.steps : [this.#windows.batchIds];
+      for (const step of records) this.#table.forgetTenant(step, tenant);
     }
   }
 
