@@ -132,6 +132,7 @@ class Job {
     const [first] = this.#deliveries;
     // A QoS 0 message does not wait in the backlog, but at its member.
     if (first === undefined || first.qos === 0 || (first.dup && first.qos === 2)) return false;
+    if (first.dup && this.#hasLeftDuringReset(first)) return false;
     if (isHeldAtTakeover(this.#broker, this.#sessionOf(first), first as Identified)) return false;
     const routedAt = this.#broker.routingOf(this.#message).to;
     return trace.settled.some((to) => {
@@ -148,6 +149,17 @@ class Job {
       );
       return this.#available(from, to).some(({ qos }) => qos > 0 || !mayBeMixed);
     });
+  }
+
+  /** A member that unsubscribes keeps the jobs that it has been sent. A reset may have hidden that from its client. */
+  #hasLeftDuringReset(repeated: Delivery): boolean {
+    const session = this.#sessionOf(repeated);
+    const own = this.#members.filter((member) => member.session === session && member.possible.from < repeated.at);
+    const leftAt = Math.max(...own.map(({ certain }) => certain.to));
+    if (leftAt < this.#message.sentAt || leftAt > repeated.at) return false;
+    return (session?.connections ?? []).some(
+      (each) => each.end === "reset" && each.openedAt < leftAt && each.leftAt > leftAt && each.leftAt < repeated.at,
+    );
   }
 
   /** Returns true if the message may have been lost with a connection or a process, which nobody counts. */

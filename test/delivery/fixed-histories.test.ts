@@ -46,6 +46,19 @@ history("a group keeps the jobs that are bound to its last member", { shared_sub
   wait,
 ]);
 
+history("a member that unsubscribes keeps the job whose delivery a reset has hidden", {}, [
+  subscriber("a", pool),
+  settle,
+  publish("job/0"),
+  { do: "reset", client: "a" },
+  settle,
+  connect("a"),
+  { do: "unsubscribe", client: "a", filter: pool },
+  { do: "reset", client: "a" },
+  subscriber("b", pool),
+  wait,
+]);
+
 history("a new member gets the backlog of an offline member", {}, [
   subscriber("a", pool),
   { do: "disconnect", client: "a" },
