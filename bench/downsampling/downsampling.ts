@@ -23,6 +23,7 @@ const usage = `node bench/downsampling/downsampling.ts [options]
   --devices N   default 10000
   --minutes N   of readings, six per device and minute (default 5)
   --seed N      default 1
+  --upsert      replace the row of a device and minute, instead of appending rows
 `;
 
 const { values: options } = parseArgs({
@@ -31,6 +32,7 @@ const { values: options } = parseArgs({
     devices: { type: "string", default: "10000" },
     minutes: { type: "string", default: "5" },
     seed: { type: "string", default: "1" },
+    upsert: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
@@ -61,7 +63,8 @@ const stepsOf = {
 function filesOf({ port }: Postgresql, table: string, steps: keyof typeof stepsOf): FlowFiles {
   const count = "size(window.filter(x, x != null))";
   const figures = { min: "min(window)", mean: "mean(window)", max: "max(window)", count };
-  const to = { connection: "db", table, create: true, values: { device: "levels[1]", at: "at", ...figures } };
+  const values = { device: "levels[1]", at: "at", ...figures };
+  const to = { connection: "db", table, create: true, values, ...(options.upsert && { upsert: ["device", "at"] }) };
   return {
     "connections/db.yaml": JSON.stringify({
       postgresql: { host: "127.0.0.1", port, database: "postgres", user: "akasa" },
