@@ -594,6 +594,21 @@ describe("a move", () => {
     });
   }
 
+  it("keeps the final period of an evicted key that has windows in the target", async () => {
+    const steps = timed({ max_bytes: 10_000 });
+    await using setup = new WindowedFlow(steps);
+    await setup.send([1, 2]);
+    for (const key of range(40)) await setup.send([200], `${key}`);
+    setup.flow.unsubscribe();
+    setup.flow.close();
+    setup.open(timed(), "window", "new");
+    await setup.send([130]);
+    await move(setup, timed());
+    await setup.send([3]);
+    await setup.wait(130);
+    assert.deepEqual([setup.upserted[0], setup.flow.read().late], [[1, 2], 1]);
+  });
+
   it("drops the windows of a deleted tenant, and spares a new tenant with the same name", async () => {
     await using setup = new WindowedFlow(timed());
     const { actions, shard, clock } = setup.broker;

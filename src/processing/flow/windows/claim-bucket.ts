@@ -24,7 +24,7 @@ export interface Claim {
 
 export type Spelling = Pick<Claim, "layout" | "spelledBy">;
 
-type ClaimChange =
+export type ClaimChange =
   | readonly [action: "set", lines: string, ahead: string]
   | readonly [action: "replace", line: string]
   | readonly [action: "forget", line: string]

@@ -52,7 +52,7 @@ describe("a step that has forgotten its oldest keys", () => {
   it("takes future readings again when the time of those periods has come", async () => {
     await using setup = new WindowedFlow(steps, "1");
     await report(setup, fleetOf("wrong", 2000), setup.now + 7200);
-    await setup.broker.advance(7200);
+    await setup.broker.advance(2 * 7200);
     assert.deepEqual(await report(setup, fleetOf("next", 1000), setup.now + 7200), [1000, 0]);
   });
 });

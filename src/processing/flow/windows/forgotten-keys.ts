@@ -24,11 +24,14 @@ export class ForgottenKeys implements WindowKind<Periods> {
   readonly #ahead: StepWindows<Periods>;
   readonly #table: WindowTable;
   readonly #bounds: PeriodBounds;
+  readonly #busyMilliseconds: number;
   #searchedAt = -Infinity;
-  /** The arrival of the current reading. */
-  #now = -Infinity;
+  /** Right clocks have left the periods that have ended by this time. */
+  #settledAt = -Infinity;
 
-  constructor(table: WindowTable, bytesMax: number, bounds: PeriodBounds) {
+  /** @param busyMilliseconds see `TimeWindows.busyMilliseconds` */
+  constructor(table: WindowTable, bytesMax: number, bounds: PeriodBounds, busyMilliseconds: number) {
+    this.#busyMilliseconds = busyMilliseconds;
     this.#bounds = bounds;
     this.#table = table;
     this.#recent = table.addRecords("forgotten", { bytesMax }, this);
@@ -42,6 +45,15 @@ export class ForgottenKeys implements WindowKind<Periods> {
 
   recordOf(key: string): Window<Periods> | undefined {
     return this.#recent.windows.get(key) ?? this.#ahead.windows.get(key);
+  }
+
+  /** Like `recordOf`, after joining the two records that a move may have left. */
+  reunite(key: string): Window<Periods> | undefined {
+    const [recent, ahead] = [this.#recent.windows.get(key), this.#ahead.windows.get(key)];
+    if (recent === undefined || ahead === undefined) return recent ?? ahead;
+    this.merge(recent, ahead);
+    this.#table.delete(recent);
+    return ahead;
   }
 
   /** The periods for which a key without windows may have had results. */
@@ -62,12 +74,12 @@ export class ForgottenKeys implements WindowKind<Periods> {
 
   /** False if no further key can be remembered until a future period. Call this for each reading, before `find`. */
   hasRoomAhead(at: number): boolean {
-    this.#now = at;
+    this.#settledAt = at - this.#busyMilliseconds;
     const [ahead, { bytesMax }] = [this.#ahead, this.#recent];
     if (ahead.bytes >= bytesMax && Math.abs(at - this.#searchedAt) >= searchMilliseconds) {
       this.#searchedAt = at;
       for (const window of ahead.windows.values()) {
-        if (window.content.end > at) continue;
+        if (window.content.end > this.#settledAt) continue;
         this.#closeForOthers(window);
         this.#table.delete(window);
       }
@@ -75,8 +87,15 @@ export class ForgottenKeys implements WindowKind<Periods> {
     return ahead.bytes < bytesMax;
   }
 
+  merge(moved: Window<Periods>, own: Window<Periods>): void {
+    this.#table.change(own, [...moved.content.finalChanges(), join]);
+  }
+
   release(window: Window<Periods>): void {
-    const isAhead = window.content.end > Math.max(this.#now, this.#bounds.around(window.at)[1]);
+    const [, end] = this.#bounds.around(window.at);
+    // Readings for the next period are never refused, so they must not grow a full room.
+    const limit = this.#ahead.bytes < this.#recent.bytesMax ? end : this.#bounds.around(end)[1];
+    const isAhead = window.content.end > Math.max(this.#settledAt, limit);
     if (isAhead) this.#keep(this.#ahead, window);
     else this.#closeForOthers(window);
   }

@@ -145,10 +145,25 @@ describe("a flow with more future rows than it can remember", () => {
     for (let round = 0; round < 2; round++) assert.deepEqual(await report(setup, topics, setup.now + 7200), [6000, 0]);
   });
 
+  it("closes no period for a new kind of key because of clocks that are years ahead", async () => {
+    await using setup = flowOf();
+    await flood(setup, setup.now + 1e8);
+    assert.deepEqual(await report(setup, ["new"], setup.now, "a"), [100, 0]);
+  });
+
+  it("writes the rows of right clocks while the period of those rows is running", async () => {
+    await using setup = flowOf(unspelled);
+    const time = setup.now + 7200;
+    await flood(setup, time);
+    await setup.broker.advance(time - setup.now);
+    await report(setup, ["further"], time + 7200);
+    assert.deepEqual(await report(setup, ["right"], time), [100, 0]);
+  });
+
   it("has room again when the time of those rows has come", async () => {
     await using setup = flowOf(unspelled);
     await flood(setup, setup.now + 7200);
-    await setup.broker.advance(7200);
+    await setup.broker.advance(2 * 7200);
     assert.deepEqual(await report(setup, fleetOf("next", 25), setup.now + 7200), [2500, 0]);
   });
 });
@@ -168,7 +183,7 @@ describe("the claims of a step", () => {
   });
   const open = (records: readonly string[] = []) => {
     const table = new WindowTable(silentLogger);
-    const claims = new RowClaims(table, 0);
+    const claims = new RowClaims(table, 0, 60_000);
     table.restore(records);
     return { table, claims };
   };
@@ -218,6 +233,26 @@ describe("the claims of a step", () => {
     while (claims.put(claimOf(count, { last: 300_000, isAhead: true }), 0)) count++;
     assert.ok(claims.put(claimOf(count, { last: 900_000, isAhead: true }), 500_000));
     assert.deepEqual([claims.of(current.row), claims.of(claimOf(0).row)], [[current], []]);
+  });
+
+  it("have the same room as after a restart when forgetting has changed claims on the future", () => {
+    const { table, claims } = open();
+    const past = Array.from({ length: 4000 }, (_, row) => claimOf(row, { key: "x".repeat(500), last: 1e12 + row }));
+    for (const [row] of past.entries()) claims.put(claimOf(row, { last: 2e12, isAhead: true }), 0);
+    for (const claim of past.slice(0, 3500)) claims.put(claim, 0);
+    const [kept, keptAfterRestart] = [claims, open(table.takeChanges().appended).claims].map((each) => {
+      for (const claim of past.slice(3500)) each.put(claim, 0);
+      return past.filter(({ row }) => each.of(row).length === 2).length;
+    });
+    assert.equal(kept, keptAfterRestart);
+  });
+
+  it("take further columns of a future row when they have no room, as a claim on all columns", () => {
+    const { claims } = open();
+    const ahead = (row: number, readings: string[]) => claimOf(row, { key: "x".repeat(500), isAhead: true, readings });
+    for (let row = 0; claims.put(ahead(row, ["a"]), 0); row++);
+    assert.ok(claims.put(ahead(0, ["a", "b"]), 0));
+    assert.deepEqual(claims.of(ahead(0, []).row), [{ ...ahead(0, []), readings: null }]);
   });
 
   it("pass the periods of a forgotten key on to the other keys of its row", () => {

@@ -5,7 +5,7 @@
 //
 // To forget a future period would close it for other keys, whose real readings are still to come. Claims on the future
 // therefore have their own room, and stay until their time. When that room is full, the wrong clock is refused.
-import { type Claim, ClaimBucket, lineOf, linesOf, type Spelling } from "./claim-bucket.ts";
+import { type Claim, ClaimBucket, type ClaimChange, lineOf, linesOf, type Spelling } from "./claim-bucket.ts";
 import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
@@ -18,19 +18,24 @@ const share = { divisor: 4, bytesMin: 1_000_000 } as const;
 /** A search for the claims whose time has come reads all claims. */
 const searchMilliseconds = 60_000;
 
+/** A clock in the wrong time zone is ahead by less. To forget a later period could close a bucket for years. */
+const forgottenAheadMillisecondsMax = 86_400_000;
+
 /** The claims of the rows of a step with `seconds`. */
 export class RowClaims implements WindowKind<ClaimBucket> {
   readonly #step: StepWindows<ClaimBucket>;
   readonly #table: WindowTable;
   readonly #bytesMax: number;
-  /** The memory of the claims on the future; null if it must be counted again. */
+  readonly #busyMilliseconds: number;
+  /** The memory of the claims on the future. Null until the first claim, which follows the replay of the log. */
   #aheadBytes: number | null = null;
   #searchedAt = -Infinity;
   /** The spelling that all rows of a layout have, or `noSpelling`. Null until it is needed. */
   #spellings: Map<string, string> | null = null;
 
-  /** @param bytesMax the `max_bytes` of the step */
-  constructor(table: WindowTable, bytesMax: number) {
+  /** @param bytesMax the `max_bytes` of the step @param busyMilliseconds see `TimeWindows.busyMilliseconds` */
+  constructor(table: WindowTable, bytesMax: number, busyMilliseconds: number) {
+    this.#busyMilliseconds = busyMilliseconds;
     this.#table = table;
     this.#bytesMax = Math.max(share.bytesMin, bytesMax / share.divisor);
     this.#step = table.addStep("rows", { bytesMax: Infinity, idsMax: 0, idleMillisecondsMax: Infinity }, this);
@@ -63,27 +68,41 @@ export class RowClaims implements WindowKind<ClaimBucket> {
    * @returns false if the claim is on the future, and has no room
    */
   put(claim: Claim, at: number): boolean {
-    const [key, line] = [bucketOf(claim.row), lineOf(claim)];
-    const hasRoom = !claim.isAhead || this.#hasRoomAhead(claim, at);
     if (this.#spellings !== null) noteSpelling(this.#spellings, claim);
-    if (!hasRoom && !this.#isSpelledLikeAll(claim)) return false;
-    const total = this.#countAheadBytes() - (this.#step.windows.get(key)?.content.aheadBytes ?? 0);
-    const bucket = this.#table.put(this.#step, { key, at }, [[hasRoom ? "replace" : "forget", line]]);
-    this.#aheadBytes = total + bucket.content.aheadBytes;
+    const change = claim.isAhead ? this.#changeAhead(claim, at) : (["replace", lineOf(claim)] as const);
+    if (change === null) return false;
+    this.#change(this.#table.touch(this.#step, { key: bucketOf(claim.row), at }), change);
     // Frees more than necessary, so that the next claims need not search again.
-    if (this.#step.bytes - this.#aheadBytes > this.#bytesMax)
-      this.#forgetDownTo(0.99 * this.#bytesMax + this.#aheadBytes);
+    if (this.#pastBytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax);
     return true;
   }
 
-  #hasRoomAhead({ row, key, spelledBy, readings }: Claim, at: number): boolean {
-    if (this.#countAheadBytes() < this.#bytesMax) return true;
-    const own = this.of(row).find((claim) => claim.isAhead && claim.key === key && claim.spelledBy === spelledBy);
-    if (own !== undefined && (own.readings?.length ?? 0) >= (readings?.length ?? 0)) return true;
-    if (Math.abs(at - this.#searchedAt) < searchMilliseconds) return false;
-    for (const bucket of this.#step.windows.values()) this.#table.change(bucket, [["reach", at]]);
-    [this.#searchedAt, this.#aheadBytes] = [at, null];
-    return this.#countAheadBytes() < this.#bytesMax;
+  get #pastBytes(): number {
+    return this.#step.bytes - this.#countAheadBytes();
+  }
+
+  #change(bucket: Window<ClaimBucket>, change: ClaimChange): void {
+    const others = this.#countAheadBytes() - bucket.content.aheadBytes;
+    this.#table.change(bucket, [change]);
+    this.#aheadBytes = others + bucket.content.aheadBytes;
+  }
+
+  /** Returns null if a claim on the future must be refused. */
+  #changeAhead(claim: Claim, at: number): ClaimChange | null {
+    if (this.#countAheadBytes() < this.#bytesMax) return ["replace", lineOf(claim)];
+    const { row, key, spelledBy, readings, last } = claim;
+    const own = this.of(row).find((each) => each.isAhead && each.key === key && each.spelledBy === spelledBy);
+    // A claim on all columns takes no further room.
+    if (own !== undefined)
+      return ["replace", lineOf(own.readings?.length === readings?.length ? claim : { ...claim, readings: null })];
+    if (Math.abs(at - this.#searchedAt) >= searchMilliseconds) {
+      this.#searchedAt = at;
+      for (const bucket of this.#step.windows.values()) this.#change(bucket, ["reach", at - this.#busyMilliseconds]);
+      return this.#changeAhead(claim, at);
+    }
+    return last - at < forgottenAheadMillisecondsMax && this.#isSpelledLikeAll(claim)
+      ? ["forget", lineOf(claim)]
+      : null;
   }
 
   /** True if forgetting the claim would close its period for none of the keys that the flow has had. */
@@ -104,13 +123,12 @@ export class RowClaims implements WindowKind<ClaimBucket> {
 
   /** Forgets the earliest periods first, in whichever bucket. */
   #forgetDownTo(bytesMax: number): void {
-    const step = this.#step;
-    const buckets = [...step.windows.values()];
-    while (step.bytes > bytesMax) {
+    const buckets = [...this.#step.windows.values()];
+    while (this.#pastBytes > bytesMax) {
       const earliest = Math.min(...buckets.map(({ content }) => content.oldest?.last ?? Infinity));
       for (const bucket of buckets)
-        if (bucket.content.oldest?.last === earliest && step.bytes > bytesMax)
-          this.#table.change(bucket, [["forgetOldest"]]);
+        if (bucket.content.oldest?.last === earliest && this.#pastBytes > bytesMax)
+          this.#change(bucket, ["forgetOldest"]);
     }
   }
 }

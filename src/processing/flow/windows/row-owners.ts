@@ -67,7 +67,7 @@ export class RowOwners {
 
   /** @param bytesMax the `max_bytes` of the step */
   constructor(table: WindowTable, windows: TimeWindows, bytesMax: number) {
-    this.#claims = new RowClaims(table, bytesMax);
+    this.#claims = new RowClaims(table, bytesMax, windows.busyMilliseconds);
     this.#windows = windows;
   }
 

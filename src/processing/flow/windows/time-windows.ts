@@ -95,6 +95,8 @@ export class TimeWindows implements WindowKind<Periods> {
   readonly step: StepWindows<Periods>;
   readonly forgotten: ForgottenKeys;
   readonly zones: EarlierZones;
+  /** For so long after its start, a period may get results from devices whose clocks are right. */
+  readonly busyMilliseconds: number;
   readonly #table: WindowTable;
   readonly #options: TimeWindowOptions;
   readonly #closed: ClosedWindow[] = [];
@@ -107,13 +109,13 @@ export class TimeWindows implements WindowKind<Periods> {
 
   constructor(table: WindowTable, options: TimeWindowOptions) {
     const { bounds, graceMilliseconds, horizonMilliseconds, bytesMax, idsMax } = options;
-    const busy = 2 * (bounds.milliseconds + graceMilliseconds) + horizonMilliseconds;
-    const idleMillisecondsMax = Math.max(options.idleMillisecondsMax, busy);
+    this.busyMilliseconds = 2 * (bounds.milliseconds + graceMilliseconds) + horizonMilliseconds;
+    const idleMillisecondsMax = Math.max(options.idleMillisecondsMax, this.busyMilliseconds);
     this.#table = table;
     this.#options = options;
     // Each window has its own key and bounds, so it outlasts any edit of the step.
     this.step = table.addStep(timeStepName, { bytesMax, idsMax, idleMillisecondsMax }, this);
-    this.forgotten = new ForgottenKeys(table, bytesMax, bounds);
+    this.forgotten = new ForgottenKeys(table, bytesMax, bounds, this.busyMilliseconds);
     this.zones = new EarlierZones(table, bounds);
   }
 
@@ -196,6 +198,7 @@ export class TimeWindows implements WindowKind<Periods> {
   enter(reading: WindowReading, message: StepMessage, identity: ReadingIdentity | null): "entered" | "copy" | "late" {
     const { key, value, at } = reading;
     const time = timeOf(message);
+    this.#reunite(key);
     const known = this.step.windows.get(key);
     if (known !== undefined) {
       if (identity !== null && isCopy(known.content, identity, time)) return "copy";
@@ -256,6 +259,15 @@ export class TimeWindows implements WindowKind<Periods> {
     const late = this.#lateInMoves;
     this.#lateInMoves = 0;
     return late;
+  }
+
+  /** A move may bring the final periods of a key that has windows here, or the reverse. */
+  #reunite(key: string): void {
+    const released = this.forgotten.reunite(key);
+    const own = released && this.step.windows.get(key);
+    if (released === undefined || own === undefined) return;
+    this.merge(released, own);
+    this.forgotten.remove(key);
   }
 
   /** True if a time gives a key its first future period. A good clock may reach into the next period. */
