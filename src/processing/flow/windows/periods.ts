@@ -145,7 +145,8 @@ export class Periods implements WindowContent {
 
   /** True if any part of a period has a window or is final. */
   overlaps([start, end]: Range): boolean {
-    if (start < this.#end && this.all.some((period) => period.end > start && period.start < end)) return true;
+    // The window of the latest reading is the usual match, and is last.
+    if (start < this.#end && this.all.findLast((period) => period.end > start && period.start < end)) return true;
     return this.isFinal(start) || this.#final.some((bound) => bound > start && bound < end);
   }
 

@@ -9,9 +9,6 @@ import { type Claim, ClaimBucket, type ClaimChange, lineOf, linesOf, type Spelli
 import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
-/** Stored data depends on this number. */
-const bucketCount = 512;
-
 /** The claims get this share of the step's `max_bytes` in addition, and so do the claims on the future. */
 const share = { divisor: 4, bytesMin: 1_000_000 } as const;
 
@@ -138,6 +135,7 @@ function noteSpelling(spellings: Map<string, string>, { layout, spelledBy }: Spe
   spellings.set(layout, isSpelledAlike(common, spelledBy) ? common : noSpelling);
 }
 
+/** One of 512 buckets. Stored data depends on this choice. */
 function bucketOf(row: string): string {
-  return `${Buffer.from(row, "base64url").readUInt16BE() % bucketCount}`;
+  return `${row.charAt(0)}${row.charCodeAt(1) % 8}`;
 }

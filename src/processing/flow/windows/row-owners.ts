@@ -2,7 +2,7 @@
 // then have the same row in one period: after an edit, when a device reports under another key, or when the columns are
 // too few. The first result gets the row, and the result of another key is rejected, because it would delete readings.
 import { isObject } from "../../../foundation/base/mod.ts";
-import { type MessageNames, plainValue } from "../../rules/mod.ts";
+import { plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
 import type { Fields } from "../steps/step-compiler.ts";
 import type { StepMessage } from "../steps/step-message.ts";
@@ -134,7 +134,7 @@ function rowOf(message: StepMessage, values: Values, layout: RowLayout, start: n
   const further = plainValue(map);
   const written = [...Object.entries(named), ...(isObject(further) ? Object.entries(further) : [])];
   const at = message.variable("at");
-  const timeless = at instanceof Date && at.getTime() === start ? message.at(fixedTime).names : null;
+  const timeless = at instanceof Date && at.getTime() === start ? message.at(fixedTime) : null;
   let hasPeriod = layout.readsTime;
   const others = new Map(written);
   const texts: string[] = [];
@@ -144,8 +144,8 @@ function rowOf(message: StepMessage, values: Values, layout: RowLayout, start: n
       written.find(([each]) => each.toLowerCase() === column.toLowerCase()) ??
       [];
     if (name === undefined) return null;
-    const text = textOf(value);
-    const general = value instanceof Date ? `${value.getTime() - start}` : (textWith(timeless, fields, name) ?? text);
+    const text = value instanceof Date ? null : textOf(value);
+    const general = text === null ? `${Number(value) - start}` : (textWith(timeless, fields, name) ?? text);
     hasPeriod ||= general !== text;
     texts.push(general);
     others.delete(name);
@@ -159,11 +159,11 @@ function rowOf(message: StepMessage, values: Values, layout: RowLayout, start: n
   return { ...row, readings };
 }
 
-/** Returns the value of a sink's expression for other variables, if it has one. */
-function textWith(names: MessageNames | null, fields: Fields, column: string): string | undefined {
+/** Returns the value of a sink's expression for a message with another time, if it reads the time. */
+function textWith(message: StepMessage | null, fields: Fields, column: string): string | undefined {
   const expression = fields.find(([name]) => name === column)?.[1];
   try {
-    return names === null || expression === undefined ? undefined : textOf(expression.evaluate(names));
+    return message && expression?.variables.includes("at") ? textOf(expression.evaluate(message.names)) : undefined;
   } catch {
     // The row then has a record for each period.
     return undefined;
