@@ -75,7 +75,12 @@ export class ClaimBucket implements WindowContent {
     return this.claimsOf("");
   }
 
-  /** Those of the claims and of the forgotten claims. */
+  /** The earliest `last` among the claims on the future. */
+  get earliestAhead(): number {
+    return claimsIn(this.#ahead, "").reduce((earliest, { last }) => Math.min(earliest, last), Infinity);
+  }
+
+  /** The spellings of all claims, including the forgotten claims. */
   get spellings(): Spelling[] {
     return [
       ...this.claims,
@@ -127,7 +132,7 @@ export class ClaimBucket implements WindowContent {
 
   /** The claims whose time has come take their places among the others, so that they displace no later claim. */
   #reach(until: number): void {
-    if (claimsIn(this.#ahead, "").every(({ last }) => last > until)) return;
+    if (this.earliestAhead > until) return;
     const claims = this.claims.map((claim) => (claim.last > until ? claim : { ...claim, isAhead: false }));
     [this.#lines, this.#ahead] = linesOf(claims.toSorted((one, other) => one.last - other.last));
   }

@@ -13,9 +13,6 @@ const otherKeys = "*";
 
 const join: PeriodChange = ["join", finalRanges.min];
 
-/** A search for the records whose time has come reads all of them. */
-const searchMilliseconds = 60_000;
-
 /** The final ranges of the keys that a step with `seconds` has released. */
 export class ForgottenKeys implements WindowKind<Periods> {
   readonly steps: readonly StepWindows<Periods>[];
@@ -25,7 +22,8 @@ export class ForgottenKeys implements WindowKind<Periods> {
   readonly #table: WindowTable;
   readonly #bounds: PeriodBounds;
   readonly #busyMilliseconds: number;
-  #searchedAt = -Infinity;
+  /** No record in `#ahead` has an earlier `#endOf`. */
+  #earliestEnd = -Infinity;
   /** Right clocks have left the periods that have ended by this time. */
   #settledAt = -Infinity;
 
@@ -76,10 +74,14 @@ export class ForgottenKeys implements WindowKind<Periods> {
   hasRoomAhead(at: number): boolean {
     this.#settledAt = at - this.#busyMilliseconds;
     const [ahead, { bytesMax }] = [this.#ahead, this.#recent];
-    if (ahead.bytes >= bytesMax && Math.abs(at - this.#searchedAt) >= searchMilliseconds) {
-      this.#searchedAt = at;
+    if (ahead.bytes >= bytesMax && this.#earliestEnd <= this.#settledAt) {
+      this.#earliestEnd = Infinity;
       for (const window of ahead.windows.values()) {
-        if (window.content.end > this.#settledAt) continue;
+        const end = this.#endOf(window);
+        if (end > this.#settledAt) {
+          this.#earliestEnd = Math.min(this.#earliestEnd, end);
+          continue;
+        }
         this.#closeForOthers(window);
         this.#table.delete(window);
       }
@@ -96,12 +98,18 @@ export class ForgottenKeys implements WindowKind<Periods> {
     // Readings for the next period are never refused, so they must not grow a full room.
     const limit = this.#ahead.bytes < this.#recent.bytesMax ? end : this.#bounds.around(end)[1];
     const isAhead = window.content.end > Math.max(this.#settledAt, limit);
-    if (isAhead) this.#keep(this.#ahead, window);
-    else this.#closeForOthers(window);
+    if (!isAhead) return this.#closeForOthers(window);
+    this.#keep(this.#ahead, window);
+    this.#earliestEnd = Math.min(this.#earliestEnd, this.#endOf(window));
   }
 
   mustStay({ key }: Window<Periods>): boolean {
     return key === qualified(tenantOf(key), otherKeys);
+  }
+
+  /** The end of a key's last period, even if an eviction has made only a part of that period final. */
+  #endOf({ content: { end } }: Window<Periods>): number {
+    return end === -Infinity ? end : this.#bounds.around(end - 1)[1];
   }
 
   #keep(step: StepWindows<Periods>, { key, at, content, number }: Window<Periods>): void {

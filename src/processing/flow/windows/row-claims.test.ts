@@ -160,6 +160,17 @@ describe("a flow with more future rows than it can remember", () => {
     assert.deepEqual(await report(setup, ["right"], time), [100, 0]);
   });
 
+  for (const [hours, isWhole] of [
+    [23, true],
+    [25, false],
+  ] as const) {
+    it(`writes ${isWhole ? "all" : "some"} rows with the key of a fleet that is ${hours} hours ahead`, async () => {
+      await using setup = flowOf();
+      const [rows = 0, deadLetters = 0] = await flood(setup, setup.now + 3600 * hours);
+      assert.deepEqual([rows + deadLetters, deadLetters === 0], [6000, isWhole]);
+    });
+  }
+
   it("has room again when the time of those rows has come", async () => {
     await using setup = flowOf(unspelled);
     await flood(setup, setup.now + 7200);
@@ -245,6 +256,14 @@ describe("the claims of a step", () => {
       return past.filter(({ row }) => each.of(row).length === 2).length;
     });
     assert.equal(kept, keptAfterRestart);
+  });
+
+  it("have room for the future from the moment at which a claim is no longer needed", () => {
+    const { claims } = open();
+    const ahead = (row: number, last: number) => claimOf(row, { key: "x".repeat(500), isAhead: true, last });
+    for (let row = 0; claims.put(ahead(row, 300_000), 0); row++);
+    const further = ahead(-1, 900_000);
+    assert.deepEqual([claims.put(further, 359_999), claims.put(further, 360_000)], [false, true]);
   });
 
   it("take further columns of a future row when they have no room, as a claim on all columns", () => {

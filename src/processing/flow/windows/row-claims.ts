@@ -12,9 +12,6 @@ import type { StepWindows, Window, WindowKind, WindowTable } from "./window-tabl
 /** The claims get this share of the step's `max_bytes` in addition, and so do the claims on the future. */
 const share = { divisor: 4, bytesMin: 1_000_000 } as const;
 
-/** A search for the claims whose time has come reads all claims. */
-const searchMilliseconds = 60_000;
-
 /** A clock in the wrong time zone is ahead by less. To forget a later period could close a bucket for years. */
 const forgottenAheadMillisecondsMax = 86_400_000;
 
@@ -26,7 +23,8 @@ export class RowClaims implements WindowKind<ClaimBucket> {
   readonly #busyMilliseconds: number;
   /** The memory of the claims on the future. Null until the first claim, which follows the replay of the log. */
   #aheadBytes: number | null = null;
-  #searchedAt = -Infinity;
+  /** No claim on the future has an earlier `last`. */
+  #earliestAhead = -Infinity;
   /** The spelling that all rows of a layout have, or `noSpelling`. Null until it is needed. */
   #spellings: Map<string, string> | null = null;
 
@@ -68,6 +66,7 @@ export class RowClaims implements WindowKind<ClaimBucket> {
     if (this.#spellings !== null) noteSpelling(this.#spellings, claim);
     const change = claim.isAhead ? this.#changeAhead(claim, at) : (["replace", lineOf(claim)] as const);
     if (change === null) return false;
+    if (claim.isAhead && change[0] === "replace") this.#earliestAhead = Math.min(this.#earliestAhead, claim.last);
     this.#change(this.#table.touch(this.#step, { key: bucketOf(claim.row), at }), change);
     // Frees more than necessary, so that the next claims need not search again.
     if (this.#pastBytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax);
@@ -92,9 +91,11 @@ export class RowClaims implements WindowKind<ClaimBucket> {
     // A claim on all columns takes no further room.
     if (own !== undefined)
       return ["replace", lineOf(own.readings?.length === readings?.length ? claim : { ...claim, readings: null })];
-    if (Math.abs(at - this.#searchedAt) >= searchMilliseconds) {
-      this.#searchedAt = at;
-      for (const bucket of this.#step.windows.values()) this.#change(bucket, ["reach", at - this.#busyMilliseconds]);
+    const settledAt = at - this.#busyMilliseconds;
+    if (this.#earliestAhead <= settledAt) {
+      const buckets = [...this.#step.windows.values()];
+      for (const bucket of buckets) this.#change(bucket, ["reach", settledAt]);
+      this.#earliestAhead = Math.min(...buckets.map(({ content }) => content.earliestAhead));
       return this.#changeAhead(claim, at);
     }
     return last - at < forgottenAheadMillisecondsMax && this.#isSpelledLikeAll(claim)
