@@ -1,11 +1,14 @@
 // The claims of the rows whose digests begin alike. A flow has many more rows than keys if a result has several rows,
 // so the claims are lines of two strings, which take a tenth of the memory of separate records.
+//
+// A group is one claim on several rows that spell their keys. It names no key, because the spelling implies the key.
+import { digestOf, hasDigest, idCharacters, indexOfDigest } from "./recent-ids.ts";
 import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
 import { bytesOf, type WindowContent } from "./window-content.ts";
 
 /** A key's use of a row. Periods are given by their starts, in milliseconds since 1970. */
 export interface Claim {
-  /** The digest of the row, independently of its period. */
+  /** The digest of the row, independently of its period. A group has the digests of all its rows. */
   readonly row: string;
   readonly key: string;
   /** A digest of the table and the columns of the row key. Rows with different layouts are different rows. */
@@ -22,18 +25,21 @@ export interface Claim {
   readonly readings: readonly string[] | null;
 }
 
-export type Spelling = Pick<Claim, "layout" | "spelledBy">;
+type Spelling = Pick<Claim, "layout" | "spelledBy">;
 
 export type ClaimChange =
   | readonly [action: "set", lines: string, ahead: string]
   | readonly [action: "replace", line: string]
-  | readonly [action: "forget", line: string]
+  | readonly [action: "group", line: string]
   | readonly [action: "forgetOldest"]
   | readonly [action: "reach", until: number]
   | readonly [action: "forgotten", layout: string, spelledBy: string, until: number];
 
 /** Ends the line of a claim on the future. */
 const aheadMark = ">";
+
+/** Begins the `key` of a group, which is then not JSON. */
+const groupMark = "*";
 
 /** The memory of an entry in the map of forgotten periods. */
 const forgottenBytes = 200;
@@ -72,24 +78,21 @@ export class ClaimBucket implements WindowContent {
   }
 
   get claims(): Claim[] {
-    return this.claimsOf("");
+    return [...claimsIn(this.#lines, ";"), ...claimsIn(this.#ahead, ";")];
   }
 
   /** The earliest `last` among the claims on the future. */
   get earliestAhead(): number {
-    return claimsIn(this.#ahead, "").reduce((earliest, { last }) => Math.min(earliest, last), Infinity);
-  }
-
-  /** The spellings of all claims, including the forgotten claims. */
-  get spellings(): Spelling[] {
-    return [
-      ...this.claims,
-      ...Array.from(this.#forgotten.values(), ([, layout, spelledBy]) => ({ layout, spelledBy })),
-    ];
+    return claimsIn(this.#ahead, ";").reduce((earliest, { last }) => Math.min(earliest, last), Infinity);
   }
 
   claimsOf(row: string): Claim[] {
-    return [...claimsIn(this.#lines, row), ...claimsIn(this.#ahead, row)];
+    return [...claimsIn(this.#lines, row), ...claimsIn(this.#ahead, row)].filter((each) => hasDigest(each.row, row));
+  }
+
+  /** Returns the group on the future that has the row of a claim. */
+  groupOf(claim: Claim): Claim | undefined {
+    return claimsIn(this.#ahead, claim.row).find((each) => hasDigest(each.row, claim.row) && takes(each, claim));
   }
 
   unknownUntil({ layout, spelledBy }: Spelling): number {
@@ -102,10 +105,10 @@ export class ClaimBucket implements WindowContent {
   apply(change: ClaimChange): void {
     this.#oldest = null;
     if (change[0] === "set") [, this.#lines, this.#ahead] = change;
-    else if (change[0] === "forgetOldest") this.#forget(this.#lines.slice(0, endOf(this.#lines, 0)));
+    else if (change[0] === "forgetOldest") this.#forgetOldest();
     else if (change[0] === "reach") this.#reach(change[1]);
     else if (change[0] === "replace") this.#replace(change[1]);
-    else if (change[0] === "forget") this.#forget(change[1]);
+    else if (change[0] === "group") this.#group(claimAt(change[1], 0));
     else if (change[3] > (this.#forgotten.get(`${change[1]} ${change[2]}`)?.[3] ?? -Infinity))
       this.#forgotten.set(`${change[1]} ${change[2]}`, change);
   }
@@ -120,14 +123,33 @@ export class ClaimBucket implements WindowContent {
     this.#ahead = replaced(this.#ahead, line, isAhead ? line : "");
   }
 
-  #forget(line: string): void {
-    const { row, key, layout, spelledBy, last } = claimAt(line, 0);
+  /** Moves a row to the group of its last period, so that the rows that get no further results leave in time. */
+  #group(claim: Claim): void {
+    const earlier = this.groupOf(claim);
+    if (earlier !== undefined) {
+      const at = indexOfDigest(earlier.row, claim.row);
+      const row = earlier.row.slice(0, at) + earlier.row.slice(at + idCharacters);
+      this.#ahead = replaced(this.#ahead, lineOf(earlier), row === "" ? "" : lineOf({ ...earlier, row }));
+    }
+    const last = Math.max(claim.last, earlier?.last ?? claim.last);
+    const key = groupMark + digestOf(JSON.stringify([last, claim.layout, claim.readings]));
+    const [next] = claimsIn(this.#ahead, `,${key},${claim.spelledBy}|`);
+    const first = Math.min(claim.first, earlier?.first ?? last, next?.first ?? last);
+    const line = lineOf({ ...claim, row: (next?.row ?? "") + claim.row, key, first, last, unknownUntil: -Infinity });
+    this.#ahead = replaced(this.#ahead, next === undefined ? line : lineOf(next), line);
+  }
+
+  #forgetOldest(): void {
+    const claim = claimAt(this.#lines, 0);
+    const { row, layout, spelledBy, last } = claim;
     const known = [...this.#forgotten.values()].filter(([, other]) => other === layout);
     const fits = known.length < spellingsMax || this.#forgotten.has(`${layout} ${spelledBy}`);
-    [this.#lines, this.#ahead] = [replaced(this.#lines, line, ""), replaced(this.#ahead, line, "")];
+    this.#lines = this.#lines.slice(endOf(this.#lines, 0));
     this.apply(["forgotten", layout, fits ? spelledBy : noSpelling, last]);
-    for (const other of this.claimsOf(row))
-      if (other.key !== key && other.unknownUntil < last) this.#replace(lineOf({ ...other, unknownUntil: last }));
+    for (let at = 0; at < row.length; at += idCharacters)
+      for (const other of this.claimsOf(row.slice(at, at + idCharacters)))
+        if (!isGroup(other) && hasOtherKey(claim, other) && other.unknownUntil < last)
+          this.#replace(lineOf({ ...other, unknownUntil: last }));
   }
 
   /** The claims whose time has come take their places among the others, so that they displace no later claim. */
@@ -138,6 +160,20 @@ export class ClaimBucket implements WindowContent {
   }
 }
 
+/** False if a claim on a row belongs to the key of `own`, which has that row too. */
+export function hasOtherKey(claim: Claim, own: Pick<Claim, "key" | "spelledBy">): boolean {
+  return isGroup(claim) ? !isSpelledAlike(claim.spelledBy, own.spelledBy) : claim.key !== own.key;
+}
+
+function isGroup({ key }: Claim): boolean {
+  return key.startsWith(groupMark);
+}
+
+/** True if `group` is a group for claims like this one. */
+function takes(group: Claim, { spelledBy, readings }: Claim): boolean {
+  return isGroup(group) && group.spelledBy === spelledBy && JSON.stringify(group.readings) === JSON.stringify(readings);
+}
+
 /** Removes the claim that `line` identifies, and appends `added`. */
 function replaced(lines: string, line: string, added: string): string {
   const at = lines.indexOf(line.slice(0, line.indexOf("|") + 1));
@@ -146,10 +182,11 @@ function replaced(lines: string, line: string, added: string): string {
   return (at < 0 ? [lines, added] : [lines.slice(0, at), lines.slice(endOf(lines, at)), added]).join("");
 }
 
-function claimsIn(lines: string, row: string): Claim[] {
+/** Returns the claims whose lines contain a text. */
+function claimsIn(lines: string, text: string): Claim[] {
   const claims: Claim[] = [];
-  for (let at = lines.indexOf(`;${row}`); at >= 0; at = lines.indexOf(`;${row}`, at + 1))
-    claims.push(claimAt(lines, at));
+  for (let at = lines.indexOf(text); at >= 0; at = lines.indexOf(text, endOf(lines, at)))
+    claims.push(claimAt(lines, lines.lastIndexOf(";", at)));
   return claims;
 }
 
@@ -176,12 +213,13 @@ export function lineOf({ row, key, layout, spelledBy, first, last, isAhead, unkn
 function claimAt(lines: string, start: number): Claim {
   const end = endOf(lines, start);
   const isAhead = lines.endsWith(aheadMark, end);
-  const line = lines.slice(start + 1, isAhead ? end - aheadMark.length : end);
-  const [row = "", key = "", spelledBy = "", layout = "", ...rest] = line.split(/[,|]/);
+  const rowEnd = lines.indexOf(",", start);
+  const line = lines.slice(rowEnd + 1, isAhead ? end - aheadMark.length : end);
+  const [key = "", spelledBy = "", layout = "", ...rest] = line.split(/[,|]/);
   const [first = 0, span = 0] = rest.slice(0, 2).map((text) => Number.parseInt(text, 36));
   const [unknown = "", marker, ...columns] = rest.slice(2);
   return {
-    row,
+    row: lines.slice(start + 1, rowEnd),
     key: decodeURIComponent(key),
     layout,
     spelledBy,

@@ -87,18 +87,23 @@ describe("a flow that has forgotten its oldest rows", () => {
 });
 
 describe("a flow with more future rows than it can remember", () => {
-  const unspelled = { ...byTopic, device: "topic + '!'" };
+  /** No column has this key. */
+  const hidden = steps.with(1, {
+    window: { seconds: 60, key: "payload.device + '!'", value: "payload.metrics", max_bytes: 4e6 },
+  });
+  const unspelledFlow = () => new WindowedFlow(hidden, "1", { sink: upsertOf(byTopic) });
 
   /** Returns the numbers of rows and dead letters of 60 devices, which together exceed the claims. */
   const flood = (setup: WindowedFlow, time: number) => report(setup, fleetOf("wrong", 60), time);
 
-  for (const [name, upsert] of Object.entries({ "without the key": unspelled, "with the key": byTopic })) {
+  for (const [name, own] of Object.entries({ "without the key": hidden, "with the key": steps })) {
     it(`lets no other key replace a row, in a table ${name}`, async () => {
-      await using setup = flowOf(upsert);
+      await using setup = new WindowedFlow(own, "1", { sink: upsertOf(byTopic) });
       const time = setup.now + 7200;
       await flood(setup, time);
       await churn(setup);
-      setup.edit(steps, "1");
+      setup.edit(own, "1");
+      await setup.broker.advance(time - setup.now);
       const written = new Set(setup.rows.map(({ topic }) => topic));
       const whole = fleetOf("wrong", 60).filter((topic) => written.has(topic));
       // The last of these devices may have had room for only some of its rows.
@@ -108,24 +113,24 @@ describe("a flow with more future rows than it can remember", () => {
   }
 
   it("makes dead letters of the further future rows, and writes them once the key is a column", async () => {
-    await using setup = flowOf(unspelled);
+    await using setup = unspelledFlow();
     const [rows = 0, deadLetters = 0] = await flood(setup, setup.now + 7200);
     assert.ok(rows > 3000 && deadLetters > 1000 && rows + deadLetters === 6000, `${rows} and ${deadLetters}`);
-    setup.sink = upsertOf({ ...unspelled, name: "key" });
-    await setup.edit(steps, "1").retryDeadLetters(deadLetters);
+    setup.sink = upsertOf({ ...byTopic, name: "key" });
+    await setup.edit(hidden, "1").retryDeadLetters(deadLetters);
     await setup.wait(0);
     assert.deepEqual([setup.rows.length, setup.flow.read().deadLetters], [6000, 0]);
   });
 
   it("writes the rows of new devices whose clocks are right", async () => {
-    await using setup = flowOf(unspelled);
+    await using setup = unspelledFlow();
     await flood(setup, setup.now + 300);
     for (const name of ["a", "b", "c", "d"])
       assert.deepEqual(await report(setup, fleetOf(name, 25), setup.now), [2500, 0]);
   });
 
   it("writes the further periods of the future rows that it has", async () => {
-    await using setup = flowOf(unspelled);
+    await using setup = unspelledFlow();
     await flood(setup, setup.now + 7200);
     assert.deepEqual(await report(setup, fleetOf("wrong", 10), setup.now + 7200), [1000, 0]);
   });
@@ -152,7 +157,7 @@ describe("a flow with more future rows than it can remember", () => {
   });
 
   it("writes the rows of right clocks while the period of those rows is running", async () => {
-    await using setup = flowOf(unspelled);
+    await using setup = unspelledFlow();
     const time = setup.now + 7200;
     await flood(setup, time);
     await setup.broker.advance(time - setup.now);
@@ -160,19 +165,37 @@ describe("a flow with more future rows than it can remember", () => {
     assert.deepEqual(await report(setup, ["right"], time), [100, 0]);
   });
 
-  for (const [hours, isWhole] of [
-    [23, true],
-    [25, false],
-  ] as const) {
-    it(`writes ${isWhole ? "all" : "some"} rows with the key of a fleet that is ${hours} hours ahead`, async () => {
-      await using setup = flowOf();
-      const [rows = 0, deadLetters = 0] = await flood(setup, setup.now + 3600 * hours);
-      assert.deepEqual([rows + deadLetters, deadLetters === 0], [6000, isWhole]);
-    });
-  }
+  it("writes all rows with the key of a fleet that is years ahead", async () => {
+    await using setup = flowOf();
+    assert.deepEqual(await flood(setup, setup.now + 1e8), [6000, 0]);
+  });
+
+  it("writes the rows of right clocks whose keys are of a new kind, also after a restart", async () => {
+    await using setup = flowOf();
+    await flood(setup, setup.now + 7200);
+    setup.edit(steps, "1");
+    for (let index = 0; index < 20; index++)
+      assert.deepEqual(await report(setup, [`right${index}`], setup.now, `gateway${index}`), [100, 0]);
+  });
+
+  it("gives the row of a wrong clock to another key outside the periods that this clock has written", async () => {
+    await using setup = flowOf();
+    const [time, topic] = [setup.now + 7200, fleetOf("wrong", 60).at(-1)];
+    await flood(setup, time);
+    await flood(setup, time + 60);
+    await setup.broker.advance(time - setup.now);
+    const results = [];
+    for (const offset of [-60, 0, 60, 120]) results.push(await report(setup, ["second"], time + offset, topic));
+    assert.deepEqual(results, [
+      [100, 0],
+      [0, 100],
+      [0, 100],
+      [100, 0],
+    ]);
+  });
 
   it("has room again when the time of those rows has come", async () => {
-    await using setup = flowOf(unspelled);
+    await using setup = unspelledFlow();
     await flood(setup, setup.now + 7200);
     await setup.broker.advance(2 * 7200);
     assert.deepEqual(await report(setup, fleetOf("next", 25), setup.now + 7200), [2500, 0]);
@@ -272,6 +295,47 @@ describe("the claims of a step", () => {
     for (let row = 0; claims.put(ahead(row, ["a"]), 0); row++);
     assert.ok(claims.put(ahead(0, ["a", "b"]), 0));
     assert.deepEqual(claims.of(ahead(0, []).row), [{ ...ahead(0, []), readings: null }]);
+  });
+
+  describe("with more future rows that spell their keys than have room", () => {
+    const spelled = (row: number, more: Partial<Claim> = {}) =>
+      claimOf(row, { spelledBy: ".-.0", isAhead: true, first: 300_000, last: 300_000, ...more });
+    const fill = (claims: RowClaims, more: Partial<Claim> = {}): number => {
+      let count = 0;
+      while (count < 1e6 && claims.put(spelled(count, more), 0)) count++;
+      return count;
+    };
+
+    /** Long names let fewer rows fill the room. */
+    const wide = { readings: ["x".repeat(2000)] };
+
+    it("take several times as many rows within a limit, and know each of them after a restart", () => {
+      const { table, claims } = open();
+      const count = fill(claims);
+      assert.ok(count > 120_000 && count < 160_000, `${count}`);
+      const restored = open(table.takeChanges().appended).claims;
+      for (let row = 0; row < count + 1000; row += 37)
+        assert.equal(restored.of(digestOf(`${row}`)).length, row < count ? 1 : 0);
+    });
+
+    it("take the next period of a row that they have when they are full", () => {
+      const { claims } = open();
+      const row = fill(claims, wide) - 1;
+      assert.ok(claims.put(spelled(row, { ...wide, first: 360_000, last: 360_000 }), 0));
+      const periods = claims.of(digestOf(`${row}`)).map(({ first, last }) => [first, last]);
+      assert.deepEqual(periods, [[300_000, 360_000]]);
+    });
+
+    it("pass the periods of those rows on to their other keys when they forget them", () => {
+      const { claims } = open();
+      const row = fill(claims, wide) - 1;
+      const second = claimOf(row, { key: '"second"', last: 900_000 });
+      claims.put(second, 0);
+      assert.ok(claims.put(spelled(-1, { last: 2e6 }), 1e6));
+      for (let other = 0; other < 1500; other++)
+        claims.put(claimOf(-2 - other, { key: "x".repeat(700), last: 600_000 }), 1e6);
+      assert.deepEqual(claims.of(second.row), [{ ...second, unknownUntil: 300_000 }]);
+    });
   });
 
   it("pass the periods of a forgotten key on to the other keys of its row", () => {

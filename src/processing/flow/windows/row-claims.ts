@@ -4,16 +4,14 @@
 // kept. Up to that period, a new claim cannot know whether its row is free.
 //
 // To forget a future period would close it for other keys, whose real readings are still to come. Claims on the future
-// therefore have their own room, and stay until their time. When that room is full, the wrong clock is refused.
-import { type Claim, ClaimBucket, type ClaimChange, lineOf, linesOf, type Spelling } from "./claim-bucket.ts";
-import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
+// therefore have their own room, and stay until their time. When that room is full, the rows that spell their keys
+// continue in groups, which take much less memory. The other rows of wrong clocks are refused.
+import { type Claim, ClaimBucket, type ClaimChange, lineOf, linesOf } from "./claim-bucket.ts";
+import { noSpelling } from "./row-spelling.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
-/** The claims get this share of the step's `max_bytes` in addition, and so do the claims on the future. */
+/** The claims get this share of the step's `max_bytes` in addition. So do the claims on the future, and their groups. */
 const share = { divisor: 4, bytesMin: 1_000_000 } as const;
-
-/** A clock in the wrong time zone is ahead by less. To forget a later period could close a bucket for years. */
-const forgottenAheadMillisecondsMax = 86_400_000;
 
 /** The claims of the rows of a step with `seconds`. */
 export class RowClaims implements WindowKind<ClaimBucket> {
@@ -25,8 +23,6 @@ export class RowClaims implements WindowKind<ClaimBucket> {
   #aheadBytes: number | null = null;
   /** No claim on the future has an earlier `last`. */
   #earliestAhead = -Infinity;
-  /** The spelling that all rows of a layout have, or `noSpelling`. Null until it is needed. */
-  #spellings: Map<string, string> | null = null;
 
   /** @param bytesMax the `max_bytes` of the step @param busyMilliseconds see `TimeWindows.busyMilliseconds` */
   constructor(table: WindowTable, bytesMax: number, busyMilliseconds: number) {
@@ -63,10 +59,9 @@ export class RowClaims implements WindowKind<ClaimBucket> {
    * @returns false if the claim is on the future, and has no room
    */
   put(claim: Claim, at: number): boolean {
-    if (this.#spellings !== null) noteSpelling(this.#spellings, claim);
     const change = claim.isAhead ? this.#changeAhead(claim, at) : (["replace", lineOf(claim)] as const);
     if (change === null) return false;
-    if (claim.isAhead && change[0] === "replace") this.#earliestAhead = Math.min(this.#earliestAhead, claim.last);
+    if (claim.isAhead) this.#earliestAhead = Math.min(this.#earliestAhead, claim.last);
     this.#change(this.#table.touch(this.#step, { key: bucketOf(claim.row), at }), change);
     // Frees more than necessary, so that the next claims need not search again.
     if (this.#pastBytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax);
@@ -86,7 +81,7 @@ export class RowClaims implements WindowKind<ClaimBucket> {
   /** Returns null if a claim on the future must be refused. */
   #changeAhead(claim: Claim, at: number): ClaimChange | null {
     if (this.#countAheadBytes() < this.#bytesMax) return ["replace", lineOf(claim)];
-    const { row, key, spelledBy, readings, last } = claim;
+    const { row, key, spelledBy, readings } = claim;
     const own = this.of(row).find((each) => each.isAhead && each.key === key && each.spelledBy === spelledBy);
     // A claim on all columns takes no further room.
     if (own !== undefined)
@@ -98,20 +93,9 @@ export class RowClaims implements WindowKind<ClaimBucket> {
       this.#earliestAhead = Math.min(...buckets.map(({ content }) => content.earliestAhead));
       return this.#changeAhead(claim, at);
     }
-    return last - at < forgottenAheadMillisecondsMax && this.#isSpelledLikeAll(claim)
-      ? ["forget", lineOf(claim)]
-      : null;
-  }
-
-  /** True if forgetting the claim would close its period for none of the keys that the flow has had. */
-  #isSpelledLikeAll(claim: Claim): boolean {
-    if (this.#spellings === null) {
-      this.#spellings = new Map();
-      for (const { content } of this.#step.windows.values())
-        for (const each of content.spellings) noteSpelling(this.#spellings, each);
-      noteSpelling(this.#spellings, claim);
-    }
-    return this.#spellings.get(claim.layout) !== noSpelling;
+    const isGrouped = this.#step.windows.get(bucketOf(row))?.content.groupOf(claim) !== undefined;
+    const hasRoom = isGrouped || this.#countAheadBytes() < 2 * this.#bytesMax;
+    return spelledBy !== noSpelling && hasRoom ? ["group", lineOf(claim)] : null;
   }
 
   #countAheadBytes(): number {
@@ -129,11 +113,6 @@ export class RowClaims implements WindowKind<ClaimBucket> {
           this.#change(bucket, ["forgetOldest"]);
     }
   }
-}
-
-function noteSpelling(spellings: Map<string, string>, { layout, spelledBy }: Spelling): void {
-  const common = spellings.get(layout) ?? spelledBy;
-  spellings.set(layout, isSpelledAlike(common, spelledBy) ? common : noSpelling);
 }
 
 /** One of 512 buckets. Stored data depends on this choice. */

@@ -6,7 +6,7 @@ import { plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
 import type { Fields } from "../steps/step-compiler.ts";
 import type { StepMessage } from "../steps/step-message.ts";
-import type { Claim } from "./claim-bucket.ts";
+import { type Claim, hasOtherKey } from "./claim-bucket.ts";
 import { digestOf } from "./recent-ids.ts";
 import { RowClaims } from "./row-claims.ts";
 import { spellingOf } from "./row-spelling.ts";
@@ -100,7 +100,7 @@ export class RowOwners {
     at: number,
   ): string | null {
     const claims = this.#claims.of(wanted.row);
-    const others = claims.filter(({ key }) => key !== wanted.key);
+    const others = claims.filter((claim) => hasOtherKey(claim, wanted));
     if (others.some((other) => overlap(other.readings, wanted.readings) && this.#hasPeriod(other, start)))
       return refusals.taken;
     const own = claims.find(({ key, spelledBy }) => key === wanted.key && spelledBy === wanted.spelledBy);
