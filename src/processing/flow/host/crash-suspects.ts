@@ -1,6 +1,9 @@
 // Finds poison messages. After a crash, the messages of the marked batch are processed one at a time. A message that is
 // marked in a second crash becomes a dead letter. The store is not involved, because its commits are asynchronous: a
 // record in it could not distinguish a poison message from one that was only in flight when the broker was killed.
+//
+// A process also ends for reasons that no message has caused, such as kill -9, and a busy flow then has some innocent
+// message marked. The end of a process therefore convicts a message only if the previous crash had marked it alone too.
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { rmSync } from "../../../foundation/base/mod.ts";
 import type { Logger } from "../../../foundation/base/mod.ts";
@@ -23,13 +26,23 @@ interface Suspicion {
   crashes: number;
   /** The message that must become a dead letter. */
   poison: BatchMark | null;
+  /** The mark of the latest crash. Absent in the files of version 0.8.0. */
+  readonly latest?: BatchMark;
 }
+
+/** What a crash has ended. */
+type Crashed = "thread" | "process";
 
 /** `suspect`: the message must be processed alone. `poison`: it must not be processed again. */
 export type Treatment = "normal" | "suspect" | "poison";
 
 function covers([first, last]: BatchMark["arrivals"], arrived: number): boolean {
   return arrived >= first - toleranceMilliseconds && arrived <= last + toleranceMilliseconds;
+}
+
+/** True if both batches consist of the same message. */
+function isSameMessage(one: BatchMark | undefined, other: BatchMark): boolean {
+  return other.checksum !== null && one?.checksum === other.checksum && covers(one.arrivals, other.arrivals[0]);
 }
 
 /** The crash history of a shard's flows. Its file has the flow thread's mark, followed by the suspicions as JSON. */
@@ -55,12 +68,18 @@ export class CrashSuspects {
 
   /** Call while no flow thread is running. Returns true if the crash has identified a poison message. */
   onCrash(mark: BatchMark | null): boolean {
+    return this.#record(mark, "thread");
+  }
+
+  #record(mark: BatchMark | null, crashed: Crashed): boolean {
     if (mark === null) return false;
     const { flow } = mark;
     const before = this.#flows.get(flow);
-    const isPoison = before !== undefined && mark.checksum !== null && covers(before.arrivals, mark.arrivals[0]);
-    const arrivals = isPoison ? before.arrivals : mark.arrivals;
-    this.#flows.set(flow, { arrivals, crashes: (before?.crashes ?? 0) + 1, poison: isPoison ? mark : null });
+    const isSuspect = before !== undefined && mark.checksum !== null && covers(before.arrivals, mark.arrivals[0]);
+    const isPoison = isSuspect && (crashed === "thread" || isSameMessage(before.latest, mark));
+    const arrivals = isSuspect ? before.arrivals : mark.arrivals;
+    const crashes = (before?.crashes ?? 0) + 1;
+    this.#flows.set(flow, { arrivals, crashes, poison: isPoison ? mark : null, latest: mark });
     this.#logger.warn("flow was interrupted during a batch; retrying its messages one at a time", { flow });
     this.open();
     return isPoison;
@@ -124,7 +143,7 @@ export class CrashSuspects {
       const stored = JSON.parse(bytes.toString("utf8", markBytes)) as readonly (readonly [string, Suspicion])[];
       for (const [flow, suspicion] of stored) if (Array.isArray(suspicion.arrivals)) this.#flows.set(flow, suspicion);
     });
-    this.onCrash(mark);
+    this.#record(mark, "process");
   }
 
   #save(): void {
