@@ -150,10 +150,19 @@ function passesFullQueue({ broker: { trace }, early }: Passing): boolean {
 }
 
 /** Between shards, a failing store holds up neither QoS 0, nor wills, nor messages for sessions that are not stored. */
-function passesInbox({ broker: { trace }, early, late }: Passing): boolean {
-  const isUnstored = early.connection.options.expirySeconds === 0 && late.message.acknowledgedAt > early.at;
+function passesInbox(passing: Passing): boolean {
+  const { broker, early, late } = passing;
+  const { trace } = broker;
+  const isUnstored = early.connection.options.expirySeconds === 0 && mayPrecedeCommit(passing);
   const needsNoStore = early.qos === 0 || early.message.isWill || isUnstored;
   return trace.shardsMax > 1 && needsNoStore && trace.had(["failing"], late.message.sentAt, early.at);
+}
+
+/** The later message has arrived before the earlier one was acknowledged, or has waited for the window since then. */
+function mayPrecedeCommit({ broker: { trace }, session, early, late }: Passing): boolean {
+  const [from, to] = [early.message.sentAt, late.message.acknowledgedAt];
+  if (to > early.at) return true;
+  return from < to && trace.had(["failing"], from, to) && hadFullWindow(session, early.connection, { from: to, to });
 }
 
 /** A crash brings back a message that had been dropped or replaced just before. */

@@ -294,3 +294,62 @@ for (const shards of [1, 2, 3]) {
     });
   }
 }
+
+test("a failing store lets no message pass a committed entry that its shard has not read yet", async () => {
+  const from = (client: string, topic: string, qos: number): Step => ({ do: "publish", client, topic, qos });
+  // Shrunk from seed 134340469 of the variant `failures`.
+  await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 134_340_578 }, [
+    connect("a", { ...clean, receiveMaximum: 2 }),
+    connect("b", { shard: 0, expirySeconds: 0 }),
+    connect("c", { shard: 0 }),
+    connect("v3", { shard: 0 }),
+    connect("d"),
+    subscribe("b", "#"),
+    { do: "subscribe", client: "c", filter: "t/0", qos: 2 },
+    { do: "subscribe", client: "d", filter: "t/+", qos: 2 },
+    run(3),
+    { do: "subscribe", client: "a", filter: "#", qos: 2 },
+    from("c", "t/1", 2),
+    { do: "publish", client: "c", topic: "job/0", qos: 2, expirySeconds: 2 },
+    run(28),
+    from("a", "job/1", 1),
+    run(2),
+    { do: "publish", client: "a", topic: "t/1", qos: 1, expirySeconds: 2 },
+    run(2),
+    failing,
+    from("v3", "t/1", 1),
+    from("v3", "job/1", 2),
+    run(1),
+  ]);
+});
+
+test("after the store has recovered, a message follows the entry that earlier messages have passed", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    ...subscriber("d", "t/+"),
+    ...subscriber("a", "#", clean),
+    // The window holds the third message back until the recovery.
+    connect("p", { ...clean, window: 2 }),
+    settle,
+    failing,
+    publish("t/1", { qos: 2 }),
+    publish("job/1"),
+    publish("job/0"),
+    wait,
+    open,
+  ]);
+});
+
+test("a message that has passed an uncommitted entry may wait for the window until after the commit", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {} }, [
+    ...subscriber("d", "t/+"),
+    ...subscriber("a", "#", { ...clean, slow: true, receiveMaximum: 1 }),
+    connect("p", clean),
+    publish("job/1"),
+    settle,
+    failing,
+    publish("t/1", { qos: 2 }),
+    publish("job/0"),
+    wait,
+    open,
+  ]);
+});

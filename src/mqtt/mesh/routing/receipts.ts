@@ -129,19 +129,25 @@ export class Receipts {
     const sequence = restored.has(link.shard) ? last : 0;
     if (sequence > 0) writeAfter(link.begin(null), sequence, state);
     const { sentMessages } = link;
-    await calls.echo(link);
+    const hasEntry = (await calls.echo(link)) !== null;
     link.confirmedMessages = Math.max(link.confirmedMessages, sentMessages);
-    link.confirmedUpTo = Math.max(link.confirmedUpTo, sequence);
+    // After a recovery, the publisher's next messages must still follow an entry that the receipt has passed.
+    if (hasEntry) link.confirmedUpTo = Math.max(link.confirmedUpTo, sequence);
   }
 
   /** Handles a request for an echo, which is a receipt if it follows an inbox entry. */
   asked(link: Link, id: number, after: number): void {
     const { buffers, forwarding, restored, journal } = this.#mesh;
-    const echo = (): void => link.begin(Record.echo).number(id);
+    const buffer = buffers.of(link.shard);
+    const mustWait = (): boolean => !this.#isStopped && buffer?.mustWait(after, null) === true;
+    const echo = (): void => {
+      if (mustWait()) writeAfter(link.begin(null), after);
+      link.begin(Record.echo).number(id);
+    };
     // A replacement shard reads the store next, so first commit the outcome of its predecessor's handoffs.
     const run = (): void =>
       forwarding === null || restored.has(link.shard) ? echo() : void journal.settled().then(echo);
-    if (this.#isStopped || buffers.of(link.shard)?.mustWait(after, null) !== true) return run();
+    if (!mustWait()) return run();
     this.#owed.add(run);
     const runOnce = (): void => (this.#owed.delete(run) ? run() : undefined);
     return buffers.add(link.shard, { after, publisherId: null, bytes: 0, run: runOnce });

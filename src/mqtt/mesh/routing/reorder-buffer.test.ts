@@ -31,3 +31,19 @@ test("a message that would overtake a waiting message of its publisher fails an 
   assert.equal(buffer.mustWait(0, "b"), false);
   assert.throws(() => buffer.mustWait(0, "a"), /nothing overtakes/);
 });
+
+test("a release up to a position leaves the later records waiting for their entries", () => {
+  const { buffer, released } = filled("a7", "b2");
+  buffer.afterWaiting(() => released.push("first callback"));
+  const { position } = buffer;
+  const add = (name: string): void =>
+    buffer.add({ after: 7, publisherId: name, bytes: 1, run: () => released.push(name) });
+  add("a");
+  buffer.afterWaiting(() => released.push("second callback"));
+  buffer.releaseBefore(position);
+  assert.deepEqual([released.splice(0), buffer.bytes], [["b2", "a7", "first callback"], 1]);
+  assert.equal(buffer.mustWait(2, "b"), true);
+  add("c");
+  buffer.deliveredUpTo(7);
+  assert.deepEqual([released, buffer.isEmpty], [["a", "second callback", "c"], true]);
+});

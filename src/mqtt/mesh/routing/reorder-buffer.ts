@@ -17,13 +17,16 @@ class ListedRecord implements WaitingRecord, Linked<ListedRecord> {
   readonly bytes: number;
   readonly run: () => void;
   readonly hash: number;
+  /** The value of `ReorderBuffer.position` when the record arrived. */
+  readonly position: number;
   next: ListedRecord | null = null;
   /** The next record that waits for the same entry. */
   later: ListedRecord | null = null;
   /** In the first record of a list: its last record. */
   last: ListedRecord = this;
 
-  constructor({ after, publisherId, bytes, run }: WaitingRecord) {
+  constructor({ after, publisherId, bytes, run }: WaitingRecord, position: number) {
+    this.position = position;
     this.after = after;
     this.publisherId = publisherId;
     this.bytes = bytes;
@@ -50,6 +53,8 @@ export class ReorderBuffer {
   idleTicks = 0;
   /** The last entry that the sender has reported as committed. */
   committed = 0;
+  /** True if the owner has logged since the last entry that messages pass an entry. */
+  isLogged = false;
   /** The last entry delivered. Infinity from {@link giveUp} until the next entry. */
   #delivered = 0;
   /** The last entry that has really arrived. */
@@ -82,7 +87,7 @@ export class ReorderBuffer {
   }
 
   add(waiting: WaitingRecord): void {
-    const record = new ListedRecord(waiting);
+    const record = new ListedRecord(waiting, this.position);
     const { after, publisherId } = record;
     assert(after > this.#delivered, "a record waits only for an entry that has not arrived");
     this.bytes += record.bytes;
@@ -117,7 +122,8 @@ export class ReorderBuffer {
   /** Calls `run` after all messages that are waiting now. */
   afterWaiting(run: () => void): void {
     if (this.#lastOf.size === 0) run();
-    else this.#lists.at(-1)?.append(new ListedRecord({ after: 0, publisherId: null, bytes: 0, run }));
+    else
+      this.#lists.at(-1)?.append(new ListedRecord({ after: 0, publisherId: null, bytes: 0, run }, this.position - 1));
   }
 
   /** Releases the records that wait for the entries up to a number. The numbers of one inbox have gaps. */
@@ -125,9 +131,25 @@ export class ReorderBuffer {
     this.#delivered = sequence;
     if (sequence !== Infinity) {
       this.#arrived = sequence;
+      this.isLogged = false;
       this.stored?.deliveredUpTo(sequence);
     }
     if (!this.isEmpty) this.#release();
+  }
+
+  /** Releases the records that arrived before a {@link position}. Later records still wait for their entries. */
+  releaseBefore(position: number): void {
+    this.idleTicks = 0;
+    let end = this.#head;
+    for (let index = this.#head; index < this.#lists.length; index++) {
+      const first = this.#listAt(index);
+      let record: ListedRecord | null = first;
+      for (; record !== null && record.position < position; record = record.later) this.#run(record);
+      if (record === null) continue;
+      record.last = first.last;
+      this.#lists[end++] = record;
+    }
+    this.#lists.length = end;
   }
 
   /** Releases all records, and lets none wait until the next entry arrives. */
@@ -141,14 +163,17 @@ export class ReorderBuffer {
     this.#delivered = this.#arrived;
   }
 
+  #run(record: ListedRecord): void {
+    this.#lastOf.delete(record);
+    this.bytes -= record.bytes;
+    record.run();
+  }
+
   #release(): void {
     this.idleTicks = 0;
     while (!this.isEmpty && this.#listAt(this.#head).after <= this.#delivered) {
-      for (let record: ListedRecord | null = this.#listAt(this.#head); record !== null; record = record.later) {
-        this.#lastOf.delete(record);
-        this.bytes -= record.bytes;
-        record.run();
-      }
+      for (let record: ListedRecord | null = this.#listAt(this.#head); record !== null; record = record.later)
+        this.#run(record);
       this.#lists[this.#head++] = null;
     }
     if (this.#head * 2 < this.#lists.length) return;

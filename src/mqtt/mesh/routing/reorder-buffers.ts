@@ -15,6 +15,8 @@ const waitingBytesMax = 128 * 1024 * 1024;
 export class ReorderBuffers {
   readonly #mesh: Mesh;
   readonly #buffers = new Map<number, ReorderBuffer>();
+  /** The buffers whose records wait for the store to confirm that it fails. */
+  readonly #asking = new Set<ReorderBuffer>();
   /** Nothing waits before this shard reads its inbox. It has no clients until then. */
   #isStarted = false;
 
@@ -58,7 +60,8 @@ export class ReorderBuffers {
     const buffer = this.#buffers.get(shard) as ReorderBuffer;
     const isFull = buffer.bytes > waitingBytesMax;
     buffer.add(record);
-    if (isFull || !this.#mesh.journal.canCommit) this.#giveUp(shard, buffer);
+    if (isFull) this.#giveUp(shard, buffer);
+    else this.#passIfFailing(shard, buffer);
   }
 
   /** Adds the copies for stored sessions of a message that a failing store has released; see `ReorderBuffer.stored`. */
@@ -90,17 +93,50 @@ export class ReorderBuffers {
       const { stored } = buffer;
       if (stored !== null && (stored.isEmpty || (journal.canCommit && ++stored.idleTicks >= ticksMax)))
         this.#endStored(buffer);
-      if (!buffer.isEmpty && (++buffer.idleTicks >= ticksMax || !journal.canCommit)) this.#giveUp(shard, buffer);
+      if (!buffer.isEmpty && ++buffer.idleTicks >= ticksMax) this.#giveUp(shard, buffer);
+      this.#passIfFailing(shard, buffer);
       if (buffer.isEmpty && buffer.stored === null && sender === "ended") this.#buffers.delete(shard);
     }
   }
 
+  /**
+   * Lets the waiting records pass the entries that a failing store has not committed. The state alone does not identify
+   * those entries: this shard may not have read earlier commits yet, and the sender may hear of a recovery first. So a
+   * record passes only if the store still fails after the record has arrived, and this shard has read its inbox.
+   */
+  #passIfFailing(shard: number, buffer: ReorderBuffer): void {
+    const { sharedJournal: journal } = this.#mesh;
+    if (buffer.isEmpty || journal === null || journal.canCommit || this.#asking.has(buffer)) return;
+    const { position } = buffer;
+    // Without a quorum, a replicated store does not respond, so a node goes by the commits that it knows.
+    if (journal.isReplicated) {
+      if (journal.arriving === 0) this.#pass(shard, buffer, position);
+      return;
+    }
+    this.#asking.add(buffer);
+    void journal.caughtUp().then(() => {
+      this.#asking.delete(buffer);
+      if (!journal.canCommit) this.#pass(shard, buffer, position);
+      return this.#passIfFailing(shard, buffer);
+    });
+  }
+
+  #pass(shard: number, buffer: ReorderBuffer, position: number): void {
+    this.#beginPassing(shard, buffer);
+    buffer.releaseBefore(position);
+  }
+
   #giveUp(shard: number, buffer: ReorderBuffer): void {
+    this.#beginPassing(shard, buffer);
+    buffer.giveUp();
+  }
+
+  #beginPassing(shard: number, buffer: ReorderBuffer): void {
     const { links, hooks, loop } = this.#mesh;
-    if (buffer.bytes > 0 && links.has(shard)) {
+    if (buffer.bytes > 0 && !buffer.isLogged && links.has(shard)) {
+      buffer.isLogged = true;
       hooks.logger.warn("the store delays messages of another shard; delivering later messages first", { from: shard });
     }
     loop.wake();
-    buffer.giveUp();
   }
 }
