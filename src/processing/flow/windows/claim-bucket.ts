@@ -1,14 +1,11 @@
 // The claims of the rows whose digests begin alike. A flow has many more rows than keys if a result has several rows,
 // so the claims are lines of two strings, which take a tenth of the memory of separate records.
-//
-// A group is one claim on several rows that spell their keys. It names no key, because the spelling implies the key.
-import { digestOf, hasDigest, idCharacters, indexOfDigest } from "./recent-ids.ts";
 import { isSpelledAlike, noSpelling } from "./row-spelling.ts";
 import { bytesOf, type WindowContent } from "./window-content.ts";
 
 /** A key's use of a row. Periods are given by their starts, in milliseconds since 1970. */
 export interface Claim {
-  /** The digest of the row, independently of its period. A group has the digests of all its rows. */
+  /** The digest of the row, independently of its period. */
   readonly row: string;
   readonly key: string;
   /** A digest of the table and the columns of the row key. Rows with different layouts are different rows. */
@@ -17,7 +14,7 @@ export interface Claim {
   readonly spelledBy: string;
   readonly first: number;
   readonly last: number;
-  /** True if a wrong clock has put `last` into the future. */
+  /** True if a wrong clock has put the periods into the future. The key has another claim for its other periods. */
   readonly isAhead: boolean;
   /** A forgotten claim may have the row up to this period. */
   readonly unknownUntil: number;
@@ -25,21 +22,15 @@ export interface Claim {
   readonly readings: readonly string[] | null;
 }
 
-type Spelling = Pick<Claim, "layout" | "spelledBy">;
-
 export type ClaimChange =
   | readonly [action: "set", lines: string, ahead: string]
   | readonly [action: "replace", line: string]
-  | readonly [action: "group", line: string]
   | readonly [action: "forgetOldest"]
   | readonly [action: "reach", until: number]
   | readonly [action: "forgotten", layout: string, spelledBy: string, until: number];
 
 /** Ends the line of a claim on the future. */
 const aheadMark = ">";
-
-/** Begins the `key` of a group, which is then not JSON. */
-const groupMark = "*";
 
 /** The memory of an entry in the map of forgotten periods. */
 const forgottenBytes = 200;
@@ -51,6 +42,8 @@ const spellingsMax = 8;
 export class ClaimBucket implements WindowContent {
   readonly spareBytes = 0;
   readonly latest: undefined;
+  /** No claim on the future has an earlier `last`. */
+  earliestAhead: number = Infinity;
   /** Least recent first. Each line begins with a semicolon. */
   #lines = "";
   /** The lines of the claims on the future. */
@@ -78,24 +71,14 @@ export class ClaimBucket implements WindowContent {
   }
 
   get claims(): Claim[] {
-    return [...claimsIn(this.#lines, ";"), ...claimsIn(this.#ahead, ";")];
-  }
-
-  /** The earliest `last` among the claims on the future. */
-  get earliestAhead(): number {
-    return claimsIn(this.#ahead, ";").reduce((earliest, { last }) => Math.min(earliest, last), Infinity);
+    return this.claimsOf("");
   }
 
   claimsOf(row: string): Claim[] {
-    return [...claimsIn(this.#lines, row), ...claimsIn(this.#ahead, row)].filter((each) => hasDigest(each.row, row));
+    return [...claimsIn(this.#lines, row), ...claimsIn(this.#ahead, row)];
   }
 
-  /** Returns the group on the future that has the row of a claim. */
-  groupOf(claim: Claim): Claim | undefined {
-    return claimsIn(this.#ahead, claim.row).find((each) => hasDigest(each.row, claim.row) && takes(each, claim));
-  }
-
-  unknownUntil({ layout, spelledBy }: Spelling): number {
+  unknownUntil({ layout, spelledBy }: Pick<Claim, "layout" | "spelledBy">): number {
     let latest = -Infinity;
     for (const [, otherLayout, otherSpelledBy, until] of this.#forgotten.values())
       if (otherLayout === layout && !isSpelledAlike(spelledBy, otherSpelledBy)) latest = Math.max(latest, until);
@@ -104,11 +87,10 @@ export class ClaimBucket implements WindowContent {
 
   apply(change: ClaimChange): void {
     this.#oldest = null;
-    if (change[0] === "set") [, this.#lines, this.#ahead] = change;
+    if (change[0] === "set") [this.#lines, this.#ahead, this.earliestAhead] = [change[1], change[2], -Infinity];
     else if (change[0] === "forgetOldest") this.#forgetOldest();
     else if (change[0] === "reach") this.#reach(change[1]);
     else if (change[0] === "replace") this.#replace(change[1]);
-    else if (change[0] === "group") this.#group(claimAt(change[1], 0));
     else if (change[3] > (this.#forgotten.get(`${change[1]} ${change[2]}`)?.[3] ?? -Infinity))
       this.#forgotten.set(`${change[1]} ${change[2]}`, change);
   }
@@ -118,75 +100,52 @@ export class ClaimBucket implements WindowContent {
   }
 
   #replace(line: string): void {
-    const isAhead = line.endsWith(aheadMark);
-    this.#lines = replaced(this.#lines, line, isAhead ? "" : line);
-    this.#ahead = replaced(this.#ahead, line, isAhead ? line : "");
-  }
-
-  /** Moves a row to the group of its last period, so that the rows that get no further results leave in time. */
-  #group(claim: Claim): void {
-    const earlier = this.groupOf(claim);
-    if (earlier !== undefined) {
-      const at = indexOfDigest(earlier.row, claim.row);
-      const row = earlier.row.slice(0, at) + earlier.row.slice(at + idCharacters);
-      this.#ahead = replaced(this.#ahead, lineOf(earlier), row === "" ? "" : lineOf({ ...earlier, row }));
-    }
-    const last = Math.max(claim.last, earlier?.last ?? claim.last);
-    const key = groupMark + digestOf(JSON.stringify([last, claim.layout, claim.readings]));
-    const [next] = claimsIn(this.#ahead, `,${key},${claim.spelledBy}|`);
-    const first = Math.min(claim.first, earlier?.first ?? last, next?.first ?? last);
-    const line = lineOf({ ...claim, row: (next?.row ?? "") + claim.row, key, first, last, unknownUntil: -Infinity });
-    this.#ahead = replaced(this.#ahead, next === undefined ? line : lineOf(next), line);
+    if (line.endsWith(aheadMark)) {
+      this.#ahead = replaced(this.#ahead, line);
+      this.earliestAhead = Math.min(this.earliestAhead, claimAt(line, 0).last);
+    } else this.#lines = replaced(this.#lines, line);
   }
 
   #forgetOldest(): void {
-    const claim = claimAt(this.#lines, 0);
-    const { row, layout, spelledBy, last } = claim;
+    const { row, key, layout, spelledBy, last } = claimAt(this.#lines, 0);
     const known = [...this.#forgotten.values()].filter(([, other]) => other === layout);
     const fits = known.length < spellingsMax || this.#forgotten.has(`${layout} ${spelledBy}`);
     this.#lines = this.#lines.slice(endOf(this.#lines, 0));
     this.apply(["forgotten", layout, fits ? spelledBy : noSpelling, last]);
-    for (let at = 0; at < row.length; at += idCharacters)
-      for (const other of this.claimsOf(row.slice(at, at + idCharacters)))
-        if (!isGroup(other) && hasOtherKey(claim, other) && other.unknownUntil < last)
-          this.#replace(lineOf({ ...other, unknownUntil: last }));
+    for (const other of this.claimsOf(row))
+      if (other.key !== key && other.unknownUntil < last) this.#replace(lineOf({ ...other, unknownUntil: last }));
   }
 
   /** The claims whose time has come take their places among the others, so that they displace no later claim. */
   #reach(until: number): void {
-    if (this.earliestAhead > until) return;
     const claims = this.claims.map((claim) => (claim.last > until ? claim : { ...claim, isAhead: false }));
-    [this.#lines, this.#ahead] = linesOf(claims.toSorted((one, other) => one.last - other.last));
+    [this.#lines, this.#ahead] = linesOf(claims);
+    this.earliestAhead = claims.reduce((min, { isAhead, last }) => (isAhead ? Math.min(min, last) : min), Infinity);
   }
 }
 
-/** False if a claim on a row belongs to the key of `own`, which has that row too. */
-export function hasOtherKey(claim: Claim, own: Pick<Claim, "key" | "spelledBy">): boolean {
-  return isGroup(claim) ? !isSpelledAlike(claim.spelledBy, own.spelledBy) : claim.key !== own.key;
+/** Returns one claim for two claims of a key on a row. */
+export function joined(one: Claim, other: Claim): Claim {
+  return {
+    ...one,
+    first: Math.min(one.first, other.first),
+    last: Math.max(one.last, other.last),
+    unknownUntil: Math.max(one.unknownUntil, other.unknownUntil),
+    readings: one.readings && other.readings && [...new Set([...one.readings, ...other.readings])],
+  };
 }
 
-function isGroup({ key }: Claim): boolean {
-  return key.startsWith(groupMark);
-}
-
-/** True if `group` is a group for claims like this one. */
-function takes(group: Claim, { spelledBy, readings }: Claim): boolean {
-  return isGroup(group) && group.spelledBy === spelledBy && JSON.stringify(group.readings) === JSON.stringify(readings);
-}
-
-/** Removes the claim that `line` identifies, and appends `added`. */
-function replaced(lines: string, line: string, added: string): string {
+/** Removes the claim that `line` identifies, and appends `line`. */
+function replaced(lines: string, line: string): string {
   const at = lines.indexOf(line.slice(0, line.indexOf("|") + 1));
-  if (added === "" && at <= 0) return at < 0 ? lines : lines.slice(endOf(lines, 0));
   // Unlike `+`, `join` returns a flat string.
-  return (at < 0 ? [lines, added] : [lines.slice(0, at), lines.slice(endOf(lines, at)), added]).join("");
+  return (at < 0 ? [lines, line] : [lines.slice(0, at), lines.slice(endOf(lines, at)), line]).join("");
 }
 
-/** Returns the claims whose lines contain a text. */
-function claimsIn(lines: string, text: string): Claim[] {
+function claimsIn(lines: string, row: string): Claim[] {
   const claims: Claim[] = [];
-  for (let at = lines.indexOf(text); at >= 0; at = lines.indexOf(text, endOf(lines, at)))
-    claims.push(claimAt(lines, lines.lastIndexOf(";", at)));
+  for (let at = lines.indexOf(`;${row}`); at >= 0; at = lines.indexOf(`;${row}`, at + 1))
+    claims.push(claimAt(lines, at));
   return claims;
 }
 
@@ -195,9 +154,12 @@ function endOf(lines: string, start: number): number {
   return next < 0 ? lines.length : next;
 }
 
+/** Joins the claims that would have the same line, and sorts them by their last periods. */
 export function linesOf(claims: readonly Claim[]): [lines: string, ahead: string] {
+  const same = Map.groupBy(claims, ({ row, key, spelledBy, isAhead }) => `${row} ${spelledBy} ${isAhead} ${key}`);
+  const sorted = Array.from(same.values(), (each) => each.reduce(joined)).toSorted((a, b) => a.last - b.last);
   const join = (isAhead: boolean): string =>
-    claims.map((each) => (each.isAhead === isAhead ? lineOf(each) : "")).join("");
+    sorted.map((each) => (each.isAhead === isAhead ? lineOf(each) : "")).join("");
   return [join(false), join(true)];
 }
 
@@ -213,13 +175,12 @@ export function lineOf({ row, key, layout, spelledBy, first, last, isAhead, unkn
 function claimAt(lines: string, start: number): Claim {
   const end = endOf(lines, start);
   const isAhead = lines.endsWith(aheadMark, end);
-  const rowEnd = lines.indexOf(",", start);
-  const line = lines.slice(rowEnd + 1, isAhead ? end - aheadMark.length : end);
-  const [key = "", spelledBy = "", layout = "", ...rest] = line.split(/[,|]/);
+  const line = lines.slice(start + 1, isAhead ? end - aheadMark.length : end);
+  const [row = "", key = "", spelledBy = "", layout = "", ...rest] = line.split(/[,|]/);
   const [first = 0, span = 0] = rest.slice(0, 2).map((text) => Number.parseInt(text, 36));
   const [unknown = "", marker, ...columns] = rest.slice(2);
   return {
-    row: lines.slice(start + 1, rowEnd),
+    row,
     key: decodeURIComponent(key),
     layout,
     spelledBy,

@@ -15,13 +15,9 @@ export function digestOf(text: string): string {
 
 /** True if a string of digests contains this digest. */
 export function hasDigest(digests: string, digest: string): boolean {
-  return indexOfDigest(digests, digest) >= 0;
-}
-
-export function indexOfDigest(digests: string, digest: string): number {
   let index = digests.indexOf(digest);
   while (index > 0 && index % idCharacters !== 0) index = digests.indexOf(digest, index + 1);
-  return index;
+  return index >= 0;
 }
 
 /** Version 0.6.0 stored ids without their values. */

@@ -11,12 +11,14 @@ import { RowClaims } from "./row-claims.ts";
 import { movedRecord } from "./window-log.ts";
 import { WindowTable } from "./window-table.ts";
 
-/** Each result has a row for each of its metrics. The claims have their minimum of 1 MB. */
-const steps: StepDefinition[] = [
+/** Each result has a row for each of its metrics. */
+const sized = (max_bytes: number): StepDefinition[] => [
   { time: { from: "payload.time", unit: "s" } },
-  { window: { seconds: 60, key: "payload.device", value: "payload.metrics", max_bytes: 4_000_000 } },
+  { window: { seconds: 60, key: "payload.device", value: "payload.metrics", max_bytes } },
   { for_each: "window[0]" },
 ];
+/** The claims have their minimum of 1 MB, and so do the claims on the future. */
+const steps = sized(1e6);
 const byTopic = { device: "topic", metric: "item", at: "at" };
 const metrics = Array.from({ length: 100 }, (_, index) => index);
 
@@ -87,67 +89,48 @@ describe("a flow that has forgotten its oldest rows", () => {
 });
 
 describe("a flow with more future rows than it can remember", () => {
-  /** No column has this key. */
-  const hidden = steps.with(1, {
-    window: { seconds: 60, key: "payload.device + '!'", value: "payload.metrics", max_bytes: 4e6 },
-  });
-  const unspelledFlow = () => new WindowedFlow(hidden, "1", { sink: upsertOf(byTopic) });
-
   /** Returns the numbers of rows and dead letters of 60 devices, which together exceed the claims. */
   const flood = (setup: WindowedFlow, time: number) => report(setup, fleetOf("wrong", 60), time);
 
-  for (const [name, own] of Object.entries({ "without the key": hidden, "with the key": steps })) {
-    it(`lets no other key replace a row, in a table ${name}`, async () => {
-      await using setup = new WindowedFlow(own, "1", { sink: upsertOf(byTopic) });
-      const time = setup.now + 7200;
-      await flood(setup, time);
-      await churn(setup);
-      setup.edit(own, "1");
-      await setup.broker.advance(time - setup.now);
-      const written = new Set(setup.rows.map(({ topic }) => topic));
-      const whole = fleetOf("wrong", 60).filter((topic) => written.has(topic));
-      // The last of these devices may have had room for only some of its rows.
-      for (const topic of [whole[0], whole.at(-2)])
-        assert.deepEqual(await report(setup, ["second"], time, topic), [0, 100]);
-    });
-  }
+  it("lets no other key replace a row", async () => {
+    await using setup = flowOf();
+    const time = setup.now + 7200;
+    await flood(setup, time);
+    await churn(setup);
+    setup.edit(steps, "1");
+    await setup.broker.advance(time - setup.now);
+    const written = new Set(setup.rows.map(({ topic }) => topic));
+    const whole = fleetOf("wrong", 60).filter((topic) => written.has(topic));
+    // The last of these devices may have had room for only some of its rows.
+    for (const topic of [whole[0], whole.at(-2)])
+      assert.deepEqual(await report(setup, ["second"], time, topic), [0, 100]);
+  });
 
-  it("makes dead letters of the further future rows, and writes them once the key is a column", async () => {
-    await using setup = unspelledFlow();
+  it("makes dead letters of the further future rows, and writes them once max_bytes is higher", async () => {
+    await using setup = flowOf();
     const [rows = 0, deadLetters = 0] = await flood(setup, setup.now + 7200);
     assert.ok(rows > 3000 && deadLetters > 1000 && rows + deadLetters === 6000, `${rows} and ${deadLetters}`);
-    setup.sink = upsertOf({ ...byTopic, name: "key" });
-    await setup.edit(hidden, "1").retryDeadLetters(deadLetters);
+    await setup.edit(sized(2e6), "1").retryDeadLetters(deadLetters);
     await setup.wait(0);
     assert.deepEqual([setup.rows.length, setup.flow.read().deadLetters], [6000, 0]);
   });
 
   it("writes the rows of new devices whose clocks are right", async () => {
-    await using setup = unspelledFlow();
+    await using setup = flowOf();
     await flood(setup, setup.now + 300);
     for (const name of ["a", "b", "c", "d"])
       assert.deepEqual(await report(setup, fleetOf(name, 25), setup.now), [2500, 0]);
   });
 
   it("writes the further periods of the future rows that it has", async () => {
-    await using setup = unspelledFlow();
+    await using setup = flowOf();
     await flood(setup, setup.now + 7200);
     assert.deepEqual(await report(setup, fleetOf("wrong", 10), setup.now + 7200), [1000, 0]);
   });
 
-  it("writes all rows of a fleet that is two hours ahead if a column has the key", async () => {
-    await using setup = flowOf();
-    for (let round = 0; round < 2; round++) assert.deepEqual(await flood(setup, setup.now + 7200), [6000, 0]);
-  });
-
-  it("writes all rows of a fleet that is two hours ahead if a column has its topic level", async () => {
-    const anyTopic: StepDefinition[] = steps.with(1, {
-      window: { seconds: 60, value: "payload.metrics", max_bytes: 4e6 },
-    });
-    const sink = upsertOf({ ...byTopic, device: "levels[1]" });
-    await using setup = new WindowedFlow(anyTopic, "1", { sink, from: ["#"] });
-    const topics = fleetOf("plant/wrong", 60);
-    for (let round = 0; round < 2; round++) assert.deepEqual(await report(setup, topics, setup.now + 7200), [6000, 0]);
+  it("writes all rows of a fleet that is ahead as long as their claims fit into max_bytes", async () => {
+    await using setup = new WindowedFlow(sized(4e6), "1", { sink: upsertOf(byTopic) });
+    for (const seconds of [7200, 1e8]) assert.deepEqual(await flood(setup, setup.now + seconds), [6000, 0]);
   });
 
   it("closes no period for a new kind of key because of clocks that are years ahead", async () => {
@@ -157,17 +140,12 @@ describe("a flow with more future rows than it can remember", () => {
   });
 
   it("writes the rows of right clocks while the period of those rows is running", async () => {
-    await using setup = unspelledFlow();
+    await using setup = flowOf();
     const time = setup.now + 7200;
     await flood(setup, time);
     await setup.broker.advance(time - setup.now);
     await report(setup, ["further"], time + 7200);
     assert.deepEqual(await report(setup, ["right"], time), [100, 0]);
-  });
-
-  it("writes all rows with the key of a fleet that is years ahead", async () => {
-    await using setup = flowOf();
-    assert.deepEqual(await flood(setup, setup.now + 1e8), [6000, 0]);
   });
 
   it("writes the rows of right clocks whose keys are of a new kind, also after a restart", async () => {
@@ -178,24 +156,16 @@ describe("a flow with more future rows than it can remember", () => {
       assert.deepEqual(await report(setup, [`right${index}`], setup.now, `gateway${index}`), [100, 0]);
   });
 
-  it("gives the row of a wrong clock to another key outside the periods that this clock has written", async () => {
+  it("gives a row to another key between the present and a period that a wrong clock has written", async () => {
     await using setup = flowOf();
-    const [time, topic] = [setup.now + 7200, fleetOf("wrong", 60).at(-1)];
-    await flood(setup, time);
-    await flood(setup, time + 60);
-    await setup.broker.advance(time - setup.now);
-    const results = [];
-    for (const offset of [-60, 0, 60, 120]) results.push(await report(setup, ["second"], time + offset, topic));
-    assert.deepEqual(results, [
-      [100, 0],
-      [0, 100],
-      [0, 100],
-      [100, 0],
-    ]);
+    await report(setup, ["old"], setup.now, "a");
+    await report(setup, ["old"], setup.now + 1e8, "a");
+    await flood(setup, setup.now + 1e8);
+    assert.deepEqual(await report(setup, ["new"], setup.now, "a"), [100, 0]);
   });
 
   it("has room again when the time of those rows has come", async () => {
-    await using setup = unspelledFlow();
+    await using setup = flowOf();
     await flood(setup, setup.now + 7200);
     await setup.broker.advance(2 * 7200);
     assert.deepEqual(await report(setup, fleetOf("next", 25), setup.now + 7200), [2500, 0]);
@@ -265,7 +235,8 @@ describe("the claims of a step", () => {
     for (let row = 0; row < 10_000; row++) claims.put(claimOf(row + 1e6, { last: 400_000 }), 0);
     let count = 0;
     while (claims.put(claimOf(count, { last: 300_000, isAhead: true }), 0)) count++;
-    assert.ok(claims.put(claimOf(count, { last: 900_000, isAhead: true }), 500_000));
+    for (let row = count; row < 2 * count; row++)
+      assert.ok(claims.put(claimOf(row, { key: '"b"', last: 900_000, isAhead: true }), 500_000));
     assert.deepEqual([claims.of(current.row), claims.of(claimOf(0).row)], [[current], []]);
   });
 
@@ -297,45 +268,19 @@ describe("the claims of a step", () => {
     assert.deepEqual(claims.of(ahead(0, []).row), [{ ...ahead(0, []), readings: null }]);
   });
 
-  describe("with more future rows that spell their keys than have room", () => {
-    const spelled = (row: number, more: Partial<Claim> = {}) =>
-      claimOf(row, { spelledBy: ".-.0", isAhead: true, first: 300_000, last: 300_000, ...more });
-    const fill = (claims: RowClaims, more: Partial<Claim> = {}): number => {
-      let count = 0;
-      while (count < 1e6 && claims.put(spelled(count, more), 0)) count++;
-      return count;
-    };
-
-    /** Long names let fewer rows fill the room. */
-    const wide = { readings: ["x".repeat(2000)] };
-
-    it("take several times as many rows within a limit, and know each of them after a restart", () => {
-      const { table, claims } = open();
-      const count = fill(claims);
-      assert.ok(count > 120_000 && count < 160_000, `${count}`);
-      const restored = open(table.takeChanges().appended).claims;
-      for (let row = 0; row < count + 1000; row += 37)
-        assert.equal(restored.of(digestOf(`${row}`)).length, row < count ? 1 : 0);
-    });
-
-    it("take the next period of a row that they have when they are full", () => {
-      const { claims } = open();
-      const row = fill(claims, wide) - 1;
-      assert.ok(claims.put(spelled(row, { ...wide, first: 360_000, last: 360_000 }), 0));
-      const periods = claims.of(digestOf(`${row}`)).map(({ first, last }) => [first, last]);
-      assert.deepEqual(periods, [[300_000, 360_000]]);
-    });
-
-    it("pass the periods of those rows on to their other keys when they forget them", () => {
-      const { claims } = open();
-      const row = fill(claims, wide) - 1;
-      const second = claimOf(row, { key: '"second"', last: 900_000 });
-      claims.put(second, 0);
-      assert.ok(claims.put(spelled(-1, { last: 2e6 }), 1e6));
-      for (let other = 0; other < 1500; other++)
-        claims.put(claimOf(-2 - other, { key: "x".repeat(700), last: 600_000 }), 1e6);
-      assert.deepEqual(claims.of(second.row), [{ ...second, unknownUntil: 300_000 }]);
-    });
+  it("join the claims that two flows have for one key when a queue is moved", () => {
+    const [target, moved] = [open(), open()];
+    target.claims.put(claimOf(0, { first: 10, last: 20, readings: ["a"] }), 0);
+    moved.claims.put(claimOf(0, { first: 5, last: 10, readings: ["b"] }), 0);
+    const ahead = claimOf(0, { first: 9000, last: 9000, isAhead: true });
+    moved.claims.put(ahead, 0);
+    const { claims } = open([
+      ...target.table.takeChanges().appended,
+      ...moved.table.takeChanges().appended.map((record) => movedRecord("old", record)),
+    ]);
+    assert.deepEqual(claims.of(ahead.row), [claimOf(0, { first: 5, last: 20, readings: ["b", "a"] }), ahead]);
+    claims.put(claimOf(0, { last: 30 }), 0);
+    assert.deepEqual(claims.of(ahead.row), [claimOf(0, { last: 30 }), ahead]);
   });
 
   it("pass the periods of a forgotten key on to the other keys of its row", () => {

@@ -4,13 +4,11 @@
 // kept. Up to that period, a new claim cannot know whether its row is free.
 //
 // To forget a future period would close it for other keys, whose real readings are still to come. Claims on the future
-// therefore have their own room, and stay until their time. When that room is full, the rows that spell their keys
-// continue in groups, which take much less memory. The other rows of wrong clocks are refused.
+// therefore have their own room, and stay until their time. When that room is full, the wrong clock is refused.
 import { type Claim, ClaimBucket, type ClaimChange, lineOf, linesOf } from "./claim-bucket.ts";
-import { noSpelling } from "./row-spelling.ts";
 import type { StepWindows, Window, WindowKind, WindowTable } from "./window-table.ts";
 
-/** The claims get this share of the step's `max_bytes` in addition. So do the claims on the future, and their groups. */
+/** The claims get this share of the step's `max_bytes` in addition. The claims on the future get all of it again. */
 const share = { divisor: 4, bytesMin: 1_000_000 } as const;
 
 /** The claims of the rows of a step with `seconds`. */
@@ -18,17 +16,17 @@ export class RowClaims implements WindowKind<ClaimBucket> {
   readonly #step: StepWindows<ClaimBucket>;
   readonly #table: WindowTable;
   readonly #bytesMax: number;
+  readonly #aheadBytesMax: number;
   readonly #busyMilliseconds: number;
   /** The memory of the claims on the future. Null until the first claim, which follows the replay of the log. */
   #aheadBytes: number | null = null;
-  /** No claim on the future has an earlier `last`. */
-  #earliestAhead = -Infinity;
 
   /** @param bytesMax the `max_bytes` of the step @param busyMilliseconds see `TimeWindows.busyMilliseconds` */
   constructor(table: WindowTable, bytesMax: number, busyMilliseconds: number) {
     this.#busyMilliseconds = busyMilliseconds;
     this.#table = table;
     this.#bytesMax = Math.max(share.bytesMin, bytesMax / share.divisor);
+    this.#aheadBytesMax = Math.max(share.bytesMin, bytesMax);
     this.#step = table.addStep("rows", { bytesMax: Infinity, idsMax: 0, idleMillisecondsMax: Infinity }, this);
   }
 
@@ -54,15 +52,14 @@ export class RowClaims implements WindowKind<ClaimBucket> {
   }
 
   /**
-   * Adds a claim, or replaces the claim with the same row, key and spelling.
+   * Adds a claim, or replaces the claim with the same row, key, spelling and `isAhead`.
    * @param at milliseconds since 1970
    * @returns false if the claim is on the future, and has no room
    */
   put(claim: Claim, at: number): boolean {
-    const change = claim.isAhead ? this.#changeAhead(claim, at) : (["replace", lineOf(claim)] as const);
-    if (change === null) return false;
-    if (claim.isAhead) this.#earliestAhead = Math.min(this.#earliestAhead, claim.last);
-    this.#change(this.#table.touch(this.#step, { key: bucketOf(claim.row), at }), change);
+    const fitting = claim.isAhead ? this.#fitAhead(claim, at) : claim;
+    if (fitting === null) return false;
+    this.#change(this.#table.touch(this.#step, { key: bucketOf(claim.row), at }), ["replace", lineOf(fitting)]);
     // Frees more than necessary, so that the next claims need not search again.
     if (this.#pastBytes > this.#bytesMax) this.#forgetDownTo(0.99 * this.#bytesMax);
     return true;
@@ -79,23 +76,22 @@ export class RowClaims implements WindowKind<ClaimBucket> {
   }
 
   /** Returns null if a claim on the future must be refused. */
-  #changeAhead(claim: Claim, at: number): ClaimChange | null {
-    if (this.#countAheadBytes() < this.#bytesMax) return ["replace", lineOf(claim)];
+  #fitAhead(claim: Claim, at: number): Claim | null {
+    if (this.#hasRoomAhead(at - this.#busyMilliseconds)) return claim;
     const { row, key, spelledBy, readings } = claim;
     const own = this.of(row).find((each) => each.isAhead && each.key === key && each.spelledBy === spelledBy);
+    if (own === undefined) return null;
     // A claim on all columns takes no further room.
-    if (own !== undefined)
-      return ["replace", lineOf(own.readings?.length === readings?.length ? claim : { ...claim, readings: null })];
-    const settledAt = at - this.#busyMilliseconds;
-    if (this.#earliestAhead <= settledAt) {
-      const buckets = [...this.#step.windows.values()];
-      for (const bucket of buckets) this.#change(bucket, ["reach", settledAt]);
-      this.#earliestAhead = Math.min(...buckets.map(({ content }) => content.earliestAhead));
-      return this.#changeAhead(claim, at);
+    return own.readings?.length === readings?.length ? claim : { ...claim, readings: null };
+  }
+
+  /** Frees as few buckets as necessary. @param settledAt right clocks have left the periods that began by this time */
+  #hasRoomAhead(settledAt: number): boolean {
+    for (const bucket of this.#step.windows.values()) {
+      if (this.#countAheadBytes() < this.#aheadBytesMax) break;
+      if (bucket.content.earliestAhead <= settledAt) this.#change(bucket, ["reach", settledAt]);
     }
-    const isGrouped = this.#step.windows.get(bucketOf(row))?.content.groupOf(claim) !== undefined;
-    const hasRoom = isGrouped || this.#countAheadBytes() < 2 * this.#bytesMax;
-    return spelledBy !== noSpelling && hasRoom ? ["group", lineOf(claim)] : null;
+    return this.#countAheadBytes() < this.#aheadBytesMax;
   }
 
   #countAheadBytes(): number {

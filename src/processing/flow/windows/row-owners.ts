@@ -6,7 +6,7 @@ import { plainValue } from "../../rules/mod.ts";
 import type { RowKey } from "../sinks/mod.ts";
 import type { Fields } from "../steps/step-compiler.ts";
 import type { StepMessage } from "../steps/step-message.ts";
-import { type Claim, hasOtherKey } from "./claim-bucket.ts";
+import { type Claim, joined } from "./claim-bucket.ts";
 import { digestOf } from "./recent-ids.ts";
 import { RowClaims } from "./row-claims.ts";
 import { spellingOf } from "./row-spelling.ts";
@@ -39,7 +39,7 @@ const cure = "add key, and any tenant, to the upsert or the tags, and retry";
 const refusals = {
   taken: `window: another key has the row of this period; ${cure}`,
   unknown: `window: the flow has forgotten whether another key has the row of this period; ${cure}`,
-  ahead: `window: the period is in the future, and the flow cannot remember more such rows; raise max_bytes, or ${cure}`,
+  ahead: `window: the period is in the future, and the flow cannot remember more such rows; raise max_bytes, and retry`,
 } as const;
 
 /** Equal digests of different layouts would only reject more results after claims have been forgotten. */
@@ -100,19 +100,17 @@ export class RowOwners {
     at: number,
   ): string | null {
     const claims = this.#claims.of(wanted.row);
-    const others = claims.filter((claim) => hasOtherKey(claim, wanted));
+    const others = claims.filter(({ key }) => key !== wanted.key);
     if (others.some((other) => overlap(other.readings, wanted.readings) && this.#hasPeriod(other, start)))
       return refusals.taken;
-    const own = claims.find(({ key, spelledBy }) => key === wanted.key && spelledBy === wanted.spelledBy);
-    const unknownUntil = own?.unknownUntil ?? this.#claims.unknownUntil(wanted);
+    const own = claims.filter(({ key, spelledBy }) => key === wanted.key && spelledBy === wanted.spelledBy);
+    const unknownUntil = own[0]?.unknownUntil ?? this.#claims.unknownUntil(wanted);
     if (start <= unknownUntil) return refusals.unknown;
-    const { first = start, last = start, isAhead: wasAhead = false, readings: earlier = [] } = own ?? {};
-    const periods = { first: Math.min(first, start), last: Math.max(last, start) };
     // The next period is not the future, because a good clock may be a little ahead.
-    const latest = wasAhead ? periods.last : start;
-    const isAhead = latest > at && latest > this.#windows.periodAround(at)[1];
-    const readings = earlier && wanted.readings && [...new Set([...earlier, ...wanted.readings])];
-    return this.#claims.put({ ...wanted, ...periods, isAhead, unknownUntil, readings }, at) ? null : refusals.ahead;
+    const isAhead = start > at && start > this.#windows.periodAround(at)[1];
+    const claim = { ...wanted, first: start, last: start, isAhead, unknownUntil };
+    const earlier = own.find((each) => each.isAhead === isAhead);
+    return this.#claims.put(earlier === undefined ? claim : joined(earlier, claim), at) ? null : refusals.ahead;
   }
 
   /** A key need not have had a window in each period between its first and its last. */
