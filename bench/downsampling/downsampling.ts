@@ -3,6 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connect, connectAsync, type MqttClient } from "mqtt";
 import { Postgresql } from "../../test/kit/postgresql.ts";
+import { compareRows, describeDifferences, keyColumn } from "./compare-rows.ts";
 import { dirtyReadings } from "./dirty-readings.ts";
 import { type FlowFiles, type Site, startCluster, startSingle } from "./sites.ts";
 import { memoryOf } from "../harness/process-memory.ts";
@@ -11,17 +12,19 @@ const usage = `node bench/downsampling/downsampling.ts [options]
 
   A fleet with nulls, wrong types, duplicates, reboots, gaps, wrong clocks and backlogs publishes through 100 gateways.
   A flow writes one row per device and minute to PostgreSQL, and the rows are compared with the fleet's own record.
-  The exit code is 1 if a time window has written a different row. Run npm run build first.
+  Different and missing rows are printed with their messages and dead letters, and the exit code is then 1.
+  Run npm run build first.
 
   --only LIST   any of:
                   window    a time window
                   cpu       a time window, until the queue is empty: each device's last minute is still open
                   module    the same job in JavaScript, which loses that minute
-                  kill      a time window, and two kill -9
+                  kill      a time window, and kill -9
                   failover  a time window on three nodes, and a kill -9 of the flow's node
                   quiet     the disk writes for ten readings per second, with and without a window
   --devices N   default 10000
   --minutes N   of readings, six per device and minute (default 5)
+  --kills LIST  the rounds of ten seconds, from 0, in which kill ends the broker (default 3,7)
   --seed N      default 1
   --upsert      replace the row of a device and minute, instead of appending rows
 `;
@@ -31,6 +34,8 @@ const { values: options } = parseArgs({
     only: { type: "string", default: "window,cpu,module,kill,failover,quiet" },
     devices: { type: "string", default: "10000" },
     minutes: { type: "string", default: "5" },
+    // While windows fill, and while they close.
+    kills: { type: "string", default: "3,7" },
     seed: { type: "string", default: "1" },
     upsert: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
@@ -96,7 +101,8 @@ function gatewayOf(site: Site, index: number): MqttClient {
 }
 
 async function replay(database: Postgresql, name: string): Promise<void> {
-  const { rounds, expected } = dirtyReadings(Number(options.seed), Number(options.devices), Number(options.minutes));
+  const fleet = dirtyReadings(Number(options.seed), Number(options.devices), Number(options.minutes));
+  const { rounds, expected } = fleet;
   const table = `rows_${name}`;
   const isComplete = name !== "module" && name !== "cpu";
   await database.query(`DROP TABLE IF EXISTS ${table}`);
@@ -104,8 +110,7 @@ async function replay(database: Postgresql, name: string): Promise<void> {
   await using site = await (name === "failover" ? startCluster(files) : startSingle(files));
   await until(async () => (await site.flow())?.state === "running");
   const gateways = Array.from({ length: gatewayCount }, (_, index) => gatewayOf(site, index));
-  // While windows fill, and while they close.
-  const kills = { kill: [3, 7], failover: [7] }[name] ?? [];
+  const kills = { kill: options.kills.split(",").map(Number), failover: [7] }[name] ?? [];
   const pid = kills.length === 0 ? site.pid() : null;
   const before = pid === null ? null : usageOf(pid);
   for (const [index, round] of rounds.entries()) {
@@ -120,14 +125,21 @@ async function replay(database: Postgresql, name: string): Promise<void> {
     Number((await database.query(`SELECT count(*) FROM ${table}`).catch(() => []))[0]?.["count"]);
   if (isComplete) await until(async () => (await count()) >= expected.size);
   await until(async () => (await site.flow())?.queuedMessages === 0);
-  const rows = await database.query(`SELECT *, device || ' ' || extract(epoch FROM at)::bigint AS key FROM ${table}`);
-  const equal = new Set(rows.filter((row) => isEqual(row, expected.get(String(row["key"])))).map(({ key }) => key))
-    .size;
-  if ((isComplete && equal !== expected.size) || equal !== rows.length) process.exitCode = 1;
+  const compare = async () => compareRows(await database.query(`SELECT *, ${keyColumn} FROM ${table}`), expected);
+  let comparison = await compare();
+  // A window that has opened again is not in the queue, and its correction adds no row.
+  if (isComplete && options.upsert && comparison.others.length > 0)
+    await until(async () => (comparison = await compare()).others.length === 0);
+  const { equal, others } = comparison;
+  const missing = isComplete ? comparison.missing : [];
+  if (others.length > 0 || missing.length > 0) {
+    process.exitCode = 1;
+    process.stdout.write(describeDifferences({ others, missing }, fleet, await site.deadLetters("minutes")));
+  }
   const [flow, readings] = [await site.flow(), rounds.flat().length];
   const parts = [
     `${readings} readings`,
-    `${equal} of ${expected.size} rows equal, ${rows.length - equal} other rows`,
+    `${equal} of ${expected.size} rows equal, ${others.length} other rows`,
     `${flow?.state}, ${flow?.late ?? 0} late, ${flow?.deadLetters} dead letters`,
   ];
   if (pid !== null && before !== null) {
@@ -140,13 +152,6 @@ async function replay(database: Postgresql, name: string): Promise<void> {
   const last = site.pid();
   if (last !== null) parts.push(`peak RSS ${Math.round((memoryOf(last)["rss_peak_bytes"] ?? 0) / 2 ** 20)} MiB`);
   process.stdout.write(`${name.padEnd(10)}${parts.join("; ")}\n`);
-}
-
-function isEqual(row: Readonly<Record<string, unknown>>, values: readonly number[] = []): boolean {
-  if (values.length === 0) return row["mean"] === null && Number(row["count"]) === 0;
-  const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
-  const figures = { min: Math.min(...values), mean, max: Math.max(...values), count: values.length };
-  return Object.entries(figures).every(([column, figure]) => Math.abs(Number(row[column]) - figure) < 1e-9);
 }
 
 async function measureQuiet(database: Postgresql): Promise<void> {

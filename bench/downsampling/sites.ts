@@ -13,6 +13,8 @@ export interface Site extends AsyncDisposable {
   /** Null for a cluster. */
   pid(): number | null;
   flow(): Promise<ApiSchemas["Flow"] | undefined>;
+  /** The oldest dead letters, as many as one request returns. */
+  deadLetters(flow: string): Promise<readonly ApiSchemas["DeadLetter"][]>;
   /** Kills the process that runs the flow. A single broker starts again. */
   kill(): Promise<void>;
 }
@@ -32,10 +34,18 @@ function settingsIn(folder: string, files: FlowFiles, mqtt: string, http: number
   return { flows_dir, listeners: { mqtt: { addr: mqtt }, http: { addr: `127.0.0.1:${http}`, keys_file } } };
 }
 
-async function flowAt(port: number): ReturnType<Site["flow"]> {
+async function itemsAt<Item>(port: number, path: string): Promise<readonly Item[]> {
   const headers = { authorization: `Bearer ${key}` };
-  const response = await fetch(`http://127.0.0.1:${port}/api/v1/flows`, { headers }).catch(() => null);
-  return response?.ok === true ? ((await response.json()) as { items: ApiSchemas["Flow"][] }).items[0] : undefined;
+  const response = await fetch(`http://127.0.0.1:${port}/api/v1/${path}`, { headers }).catch(() => null);
+  return response?.ok === true ? ((await response.json()) as { items: Item[] }).items : [];
+}
+
+async function flowAt(port: number): ReturnType<Site["flow"]> {
+  return (await itemsAt<ApiSchemas["Flow"]>(port, "flows"))[0];
+}
+
+function deadLettersAt(port: number, flow: string): ReturnType<Site["deadLetters"]> {
+  return itemsAt(port, `flows/${flow}/dead-letters?count=10000`);
 }
 
 export async function startSingle(files: FlowFiles): Promise<Site> {
@@ -52,6 +62,7 @@ export async function startSingle(files: FlowFiles): Promise<Site> {
     endpoints: () => [{ host: "127.0.0.1", port: broker.port }],
     pid: () => broker.pid,
     flow: () => flowAt(http),
+    deadLetters: (flow) => deadLettersAt(http, flow),
     async kill() {
       broker.child.kill("SIGKILL");
       await broker.stop();
@@ -69,11 +80,13 @@ export async function startCluster(files: FlowFiles): Promise<Site> {
   const options = { folder, logs: join(folder, "logs"), leaseSeconds: 20, startSeconds: 180 };
   const machines = await ClusterMachines.start(site, { ...options, settingsOf: (at) => settings[at] ?? {} });
   const running = () => machines.numbers.filter((machine) => machines.isRunning(machine, "node"));
-  const flow = () => flowAt(ports[running()[0] ?? 0] ?? 0);
+  const port = () => ports[running()[0] ?? 0] ?? 0;
+  const flow = () => flowAt(port());
   return {
     endpoints: () => running().map((machine) => machines.endpointOf(machine)),
     pid: () => null,
     flow,
+    deadLetters: (name) => deadLettersAt(port(), name),
     async kill() {
       let owner = -1;
       for (let attempts = 20; owner < 0 && attempts > 0; attempts--) {
