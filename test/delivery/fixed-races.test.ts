@@ -353,3 +353,16 @@ test("a message that has passed an uncommitted entry may wait for the window unt
     open,
   ]);
 });
+
+test("the will of leftover input keeps its place while it waits for a change of its retained message", async () => {
+  // Shrunk from seed 770000201 of the variant `failures`.
+  await checkSchedules({ shards: 3, durable: true, settings: {}, schedule: 770_000_832 }, [
+    connect("a", { shard: 0 }),
+    connect("w"),
+    subscribe("w", "t/+"),
+    connect("c", { ...clean, shard: 2, will: { topic: "t/1", qos: 1, retain: true, delaySeconds: 2 } }),
+    { do: "publish", client: "a", topic: "t/1", qos: 1, retain: true },
+    connect("c", { will: { topic: "t/1", qos: 1 } }),
+    connect("c", clean),
+  ]);
+});

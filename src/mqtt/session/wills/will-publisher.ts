@@ -170,11 +170,21 @@ export class WillPublisher {
     return null;
   }
 
-  /** See `WillPeers.afterSettling`. Includes the client's announced wills, but does not wait for a failing store. */
+  /** See `WillPeers.afterSettling`. Includes the client's waiting wills, but does not wait for a failing store. */
   afterSettling(clientId: string, then: () => void): void {
+    const ordered = this.#orderedOf(clientId);
     if (this.#peers === null || !this.#dependencies.journal.canCommit) then();
     else if (this.isAnnounced(clientId)) this.#peers.afterObjections(() => this.afterSettling(clientId, then));
+    else if (ordered !== null) void ordered.then(() => this.afterSettling(clientId, then));
     else this.#peers.afterSettling(this.#counted(then));
+  }
+
+  /** Resolves when the client's wills no longer wait for earlier retained changes; null if none waits. */
+  #orderedOf(clientId: string): Promise<void> | null {
+    // At a shutdown, a will waits for other shards' wills instead, which may wait for the caller.
+    if (this.#isStopping) return null;
+    const ordered = this.#pendingOf(clientId).findLast((will) => will.ordered !== undefined)?.ordered;
+    return ordered !== undefined && this.#runningChecks.has(ordered) ? ordered : null;
   }
 
   /** Makes {@link finishSettling} wait for the call of the returned function. */
