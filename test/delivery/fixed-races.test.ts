@@ -366,3 +366,17 @@ test("the will of leftover input keeps its place while it waits for a change of 
     connect("c", clean),
   ]);
 });
+
+test("a will follows the will of an earlier connection that waits on another shard", async () => {
+  // Shrunk from seed 770000201 of the variant `failures`.
+  await checkSchedules({ shards: 3, durable: true, settings: {}, schedule: 770_000_679 }, [
+    connect("a", { shard: 0 }),
+    connect("w", { shard: 1 }),
+    subscribe("w", "t/+"),
+    connect("c", { ...clean, shard: 2, will: { topic: "t/1", qos: 1, retain: true, delaySeconds: 2 } }),
+    { do: "settle" },
+    { do: "publish", client: "a", topic: "t/1", qos: 1, retain: true },
+    connect("c", { shard: 1, will: { topic: "t/1", qos: 1 } }),
+    connect("c", { ...clean, shard: 1 }),
+  ]);
+});

@@ -81,12 +81,12 @@ export class WillOrder implements WillPeers {
   }
 
   earlierWills(will: DueWill): Promise<void> | null {
-    if (!this.followsUnsettled(will)) return null;
+    if (!this.#mesh.journal.canCommit || !this.followsUnsettled(will)) return null;
     this.#nextSettled ??= Promise.withResolvers<void>();
     return this.#nextSettled.promise.then(() => this.earlierWills(will) ?? undefined);
   }
 
-  #wakeLaterWills(): void {
+  wakeLaterWills(): void {
     this.#nextSettled?.resolve();
     this.#nextSettled = null;
   }
@@ -229,7 +229,7 @@ export class WillOrder implements WillPeers {
     const wills = clients?.get(clientId);
     if (clients === undefined || wills === undefined) return;
     wills.timestamps.splice(wills.timestamps.indexOf(timestamp), 1);
-    this.#wakeLaterWills();
+    this.wakeLaterWills();
     if (wills.timestamps.length > 0) return;
     clients.delete(clientId);
     if (clients.size === 0) this.#remote.delete(from);
@@ -271,7 +271,7 @@ export class WillOrder implements WillPeers {
     await sharedJournal?.caughtUp();
     loop.wake();
     for (const clientId of clientIds) sessions.wills.gate.open(clientId);
-    this.#wakeLaterWills();
+    this.wakeLaterWills();
   }
 
   #broadcast(record: Record, name: ClaimName): void {

@@ -22,8 +22,10 @@ export interface WillPeers {
   isOutdated(will: DueWill): boolean;
   /** Returns true if another shard has an unsettled will of an earlier connection of the client. */
   followsUnsettled(will: DueWill): boolean;
-  /** Resolves when {@link followsUnsettled} has become false; null if it is false now. */
+  /** Resolves when {@link followsUnsettled} has become false or commits fail; null if that is so now. */
   earlierWills(will: DueWill): Promise<void> | null;
+  /** Call while commits fail, because no will can settle then. Ends the waits of {@link earlierWills}. */
+  wakeLaterWills(): void;
   /** Call when an announced will is published or discarded. Calls `then` once no message can overtake the will. */
   settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void;
   /** Calls `then` once no message from another shard can overtake the messages that this shard has published. */

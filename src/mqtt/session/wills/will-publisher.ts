@@ -170,21 +170,11 @@ export class WillPublisher {
     return null;
   }
 
-  /** See `WillPeers.afterSettling`. Includes the client's waiting wills, but does not wait for a failing store. */
+  /** See `WillPeers.afterSettling`. Includes the client's announced wills, but does not wait for a failing store. */
   afterSettling(clientId: string, then: () => void): void {
-    const ordered = this.#orderedOf(clientId);
     if (this.#peers === null || !this.#dependencies.journal.canCommit) then();
     else if (this.isAnnounced(clientId)) this.#peers.afterObjections(() => this.afterSettling(clientId, then));
-    else if (ordered !== null) void ordered.then(() => this.afterSettling(clientId, then));
     else this.#peers.afterSettling(this.#counted(then));
-  }
-
-  /** Resolves when the client's wills no longer wait for earlier retained changes; null if none waits. */
-  #orderedOf(clientId: string): Promise<void> | null {
-    // At a shutdown, a will waits for other shards' wills instead, which may wait for the caller.
-    if (this.#isStopping) return null;
-    const ordered = this.#pendingOf(clientId).findLast((will) => will.ordered !== undefined)?.ordered;
-    return ordered !== undefined && this.#runningChecks.has(ordered) ? ordered : null;
   }
 
   /** Makes {@link finishSettling} wait for the call of the returned function. */
@@ -233,8 +223,10 @@ export class WillPublisher {
 
   /** Call after each commit and on each tick. */
   onStoreChanged(): void {
-    if (!this.#dependencies.journal.canCommit) this.gate.wake();
-    else if (this.#held.size > 0 && !this.#isStopping) for (const will of this.#held) this.#send(will);
+    if (!this.#dependencies.journal.canCommit) {
+      this.gate.wake();
+      this.#peers?.wakeLaterWills();
+    } else if (this.#held.size > 0 && !this.#isStopping) for (const will of this.#held) this.#send(will);
   }
 
   /** Prepares for shutdown: no will waits for objections any more. */
@@ -346,18 +338,20 @@ export class WillPublisher {
     return this.#end(will, "discard");
   }
 
-  /** A client may have died of a retained message on the topic of its will. */
+  /** A will follows its client's earlier wills, and the retained message of which the client may have died. */
   #sendInOrder(will: PendingWill): void {
     if (this.#isStopping && !this.canStore) return this.#send(will);
     if (this.#isStopping && this.#awaitsRestart(will)) return this.#store(will);
-    const changes = (this.#isStopping ? will.peers?.earlierWills(will) : will.peers?.earlierChanges(will)) ?? null;
-    // The client's previous will may still wait for such a change.
-    const pending = this.#pendingOf(will.clientId);
-    const previous = pending[pending.indexOf(will) - 1]?.ordered ?? null;
-    if (changes === null && previous === null) return this.#send(will);
-    if (this.#isStopping) this.#store(will);
+    const changes = this.#isStopping ? null : (will.peers?.earlierChanges(will) ?? null);
+    const remote = will.peers?.earlierWills(will) ?? null;
+    // No will waits for the will of a later connection, so shards cannot wait in a cycle.
+    const local = this.#pendingOf(will.clientId).flatMap(({ claimedAt, ordered }) =>
+      claimedAt <= will.claimedAt && ordered !== undefined ? [ordered] : [],
+    );
+    if (changes === null && remote === null && local.length === 0) return this.#send(will);
+    if (this.#isStopping || remote !== null) this.#store(will);
     else this.#keepStored(will);
-    const check = Promise.all([changes, previous]).then(() => {
+    const check = Promise.all([changes, remote, ...local]).then(() => {
       if (this.#runningChecks.delete(check) && will.state === "authorizing") this.#send(will);
     });
     will.ordered = check;
