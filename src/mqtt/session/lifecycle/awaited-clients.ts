@@ -66,6 +66,14 @@ export class AwaitedClients {
     placeholder.claimedAt = session.claimedAt;
   }
 
+  /** Call before a new connection can cancel the will. A will that is due does not wait for its timer then. */
+  publishIfDue(clientId: string): void {
+    const placeholder = this.#placeholders.get(clientId);
+    if (placeholder === undefined || placeholder.willAt > this.#context.now()) return;
+    placeholder.unschedule();
+    this.#context.sessions.deadlines.run(placeholder);
+  }
+
   /** Cancels the old will of a client that has reconnected. @param claimedAt the new connection's timestamp */
   returned(clientId: string, claimedAt: number = Infinity): void {
     const placeholder = this.#placeholders.get(clientId);

@@ -192,6 +192,22 @@ describe("the will of a client whose session is not stored", () => {
     return left;
   }
 
+  it("is published if a shutdown has left it due, even if the client is back before the first tick", async () => {
+    using folder = testFolder();
+    const left = await withoutPower(folder.path);
+    {
+      await using broker = await DurableBroker.start(left, 100);
+      const heir = await broker.persistent("heir");
+      const { awaited } = broker.shard.sessions;
+      const publication = awaited.get("one")?.will?.publication;
+      assert.ok(publication !== undefined);
+      awaited.add({ shardIndex: 0, number: 99, due: 0, publication });
+      broker.stream().connect("one");
+      assert.deepEqual(await broker.words(heir, 2), ["connack present", "lost qos1 #1"]);
+    }
+    rmSync(left, { recursive: true });
+  });
+
   it("is published after a restart, unless the client is back within its Keep Alive", async () => {
     using folder = testFolder();
     const left = await withoutPower(folder.path);

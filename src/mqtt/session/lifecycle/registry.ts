@@ -196,6 +196,7 @@ export class SessionRegistry {
   open(request: OpenRequest): { session: Session; present: boolean; promises: boolean } {
     const { clientId, cleanStart } = request;
     const { hooks } = this.#context;
+    this.awaited.publishIfDue(clientId);
     this.awaited.returned(clientId);
     let session = this.#takeOver(clientId, cleanStart, request.denied ?? "clean_start");
     this.wills.returned(clientId);
