@@ -175,7 +175,8 @@ for (const shards of [1, 2]) {
     const publisher = await RawClient.connected(running, 5);
     for (let number = 0; number < 200; number++) await publisher.publishAcked("small", String(number), { qos: 1 });
     let count = 0;
-    // A message that crosses shards briefly counts twice, so the store can have room again after a refusal.
+    // The store can have room again after a refusal: a checkpoint shrinks it, and a message that crosses shards briefly
+    // counts twice.
     for (let attempt = 0; ; attempt++) {
       count += await fill(publisher, () => "large", false);
       // With two shards, some of these connections need a handoff.
@@ -184,7 +185,7 @@ for (const shards of [1, 2]) {
       }
       const connecting = (await RawClient.open(running, 5)).connect(persistent(5, `new-${attempt}`));
       const [{ status }] = await Promise.allSettled([connecting]);
-      if (status === "fulfilled" && shards > 1 && attempt < 10 && !(await refuses(running))) continue;
+      if (status === "fulfilled" && attempt < 10 && !(await refuses(running))) continue;
       await assert.rejects(connecting, /ended the connection/);
       break;
     }
