@@ -3,13 +3,16 @@ import type { SessionContext } from "../session-context.ts";
 import { recordNoWill } from "./session-records.ts";
 import { Session } from "../session.ts";
 
+const none: readonly Session[] = [];
+
 /**
  * Clients without a stored session that were connected when the process stopped. Only their wills are stored. A will is
  * published unless its client reconnects in time. The same applies to clients that a drain has disconnected.
  */
 export class AwaitedClients {
   readonly #context: SessionContext;
-  readonly #placeholders = new Map<string, Session>();
+  /** By deadline. A client has several if a crash has left the due will of one connection beside another's will. */
+  readonly #placeholders = new Map<string, readonly Session[]>();
 
   constructor(context: SessionContext) {
     this.#context = context;
@@ -19,9 +22,9 @@ export class AwaitedClients {
     return this.#placeholders.size;
   }
 
-  /** Returns the placeholder session that holds the client's will, or null. */
+  /** Returns the placeholder session that holds the client's latest will, or null. */
   get(clientId: string): Session | null {
-    return this.#placeholders.get(clientId) ?? null;
+    return this.#placeholders.get(clientId)?.at(-1) ?? null;
   }
 
   clientIds(): Iterable<string> {
@@ -34,15 +37,21 @@ export class AwaitedClients {
     const { publisherId: clientId } = publication;
     const { log } = context.journal;
     if (log !== null && shardIndex === (log.shardIndex ?? 0)) log.lastWillNumber = Math.max(log.lastWillNumber, number);
-    this.returned(clientId);
+    // Of two connections that were open, one had replaced the other. A due will is owed in any case.
+    if (graceMilliseconds > 0) {
+      for (const other of this.#placeholdersOf(clientId)) if (!this.#isDue(other)) this.#cancel(other);
+    }
     const placeholder = new Session(clientId, context);
     const forget = (): void => {
-      if (this.#placeholders.get(clientId) === placeholder) this.#placeholders.delete(clientId);
+      const others = this.#placeholdersOf(clientId).filter((other) => other !== placeholder);
+      if (others.length > 0) this.#placeholders.set(clientId, others);
+      else this.#placeholders.delete(clientId);
       log?.lastWillGone({ shardIndex, number });
     };
     placeholder.will = { publication, delaySeconds: 0, forget, restoredConnection: "" };
     placeholder.waitFor(Infinity, context.now() + graceMilliseconds);
-    this.#placeholders.set(clientId, placeholder);
+    const all = [...this.#placeholdersOf(clientId), placeholder].toSorted((one, other) => one.willAt - other.willAt);
+    this.#placeholders.set(clientId, all);
     placeholder.schedule();
   }
 
@@ -60,24 +69,37 @@ export class AwaitedClients {
     recordNoWill(session);
     this.add({ ...log.lastWill(publication, graceMilliseconds), due: graceMilliseconds, publication });
     // The access rules are checked again when the will is published.
-    const placeholder = this.#placeholders.get(clientId);
-    if (placeholder === undefined) return;
+    const placeholder = this.get(clientId);
+    if (placeholder === null) return;
     placeholder.permissions = permissions;
     placeholder.claimedAt = session.claimedAt;
   }
 
   /** Call before a new connection can cancel the will. A will that is due does not wait for its timer then. */
   publishIfDue(clientId: string): void {
-    const placeholder = this.#placeholders.get(clientId);
-    if (placeholder === undefined || placeholder.willAt > this.#context.now()) return;
-    placeholder.unschedule();
-    this.#context.sessions.deadlines.run(placeholder);
+    for (const placeholder of this.#placeholdersOf(clientId)) {
+      if (!this.#isDue(placeholder)) continue;
+      placeholder.unschedule();
+      this.#context.sessions.deadlines.run(placeholder);
+    }
   }
 
   /** Cancels the old will of a client that has reconnected. @param claimedAt the new connection's timestamp */
   returned(clientId: string, claimedAt: number = Infinity): void {
-    const placeholder = this.#placeholders.get(clientId);
-    if (placeholder === undefined || placeholder.claimedAt >= claimedAt) return;
+    for (const placeholder of this.#placeholdersOf(clientId)) {
+      if (placeholder.claimedAt < claimedAt) this.#cancel(placeholder);
+    }
+  }
+
+  #placeholdersOf(clientId: string): readonly Session[] {
+    return this.#placeholders.get(clientId) ?? none;
+  }
+
+  #isDue({ willAt }: Session): boolean {
+    return willAt <= this.#context.now();
+  }
+
+  #cancel(placeholder: Session): void {
     placeholder.unschedule();
     this.#context.sessions.wills.cancel(placeholder);
   }

@@ -208,6 +208,59 @@ describe("the will of a client whose session is not stored", () => {
     rmSync(left, { recursive: true });
   });
 
+  /** A store with wills of the client "one". Each has a payload and the milliseconds that the client has to return. */
+  async function withWills(folder: string, wills: Readonly<Record<string, number>>): Promise<void> {
+    await using broker = await DurableBroker.start(folder);
+    await away(broker, "heir", "state/#");
+    for (const [payload, grace] of Object.entries(wills)) {
+      const client = broker.stream();
+      const will = {
+        topic: "state/one",
+        payload: Buffer.from(payload),
+        qos: 1,
+        retain: false,
+        properties: {},
+      } as const;
+      client.connect("one", { will });
+      await broker.words(client, 1);
+      const { publication } = broker.shard.sessions.get("one")?.will ?? assert.fail("no will");
+      broker.shard.journal.log?.lastWill(publication, grace);
+      client.disconnect();
+    }
+    await broker.stored();
+  }
+
+  for (const wills of [
+    { due: 0, waiting: 30_000 },
+    { waiting: 30_000, due: 0 },
+  ]) {
+    const order = Object.keys(wills).join(", ");
+
+    it(`is published beside a due will of another connection (${order})`, async () => {
+      using folder = testFolder();
+      await withWills(folder.path, wills);
+      await using broker = await DurableBroker.start(folder.path, 100);
+      const heir = await broker.persistent("heir");
+      await broker.advance(1);
+      await broker.advance(30);
+      await broker.stored();
+      assert.deepEqual(heir.words(), ["connack present", "due qos1 #1", "waiting qos1 #2"]);
+    });
+
+    it(`is cancelled by its client's return, unlike a due will of another connection (${order})`, async () => {
+      using folder = testFolder();
+      await withWills(folder.path, wills);
+      await using broker = await DurableBroker.start(folder.path, 100);
+      const heir = await broker.persistent("heir");
+      const back = broker.stream();
+      back.connect("one", { keepAlive: 0 });
+      await broker.words(back, 1);
+      await broker.advance(31);
+      await broker.stored();
+      assert.deepEqual(heir.words(), ["connack present", "due qos1 #1"]);
+    });
+  }
+
   it("is published after a restart, unless the client is back within its Keep Alive", async () => {
     using folder = testFolder();
     const left = await withoutPower(folder.path);
