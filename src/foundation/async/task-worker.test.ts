@@ -34,19 +34,19 @@ it("a pool runs concurrent tasks in separate threads, and reuses a thread until 
   assert.equal(await pool.run("id"), ids[0]);
   clock.advance(1000);
   assert.equal(ids.includes(await pool.run("id")), false);
-  pool.stopAll();
+  await pool.stopAll();
 });
 
 it("a pool replaces a thread that has thrown", async () => {
   const pool = new WorkerPool<string, number>(replyWithThreadId, new ManualClock(), 1000);
   await assert.rejects(pool.run("throw"), /task failed/);
   assert.ok((await pool.run("id")) > 0);
-  pool.stopAll();
+  await pool.stopAll();
 });
 
 it("stopping a pool rejects its running tasks", async () => {
   const pool = new WorkerPool<string, number>(replyWithThreadId, new ManualClock(), 1000);
   const result = pool.run("hang");
-  pool.stopAll();
+  void pool.stopAll();
   await assert.rejects(result, /the test thread was stopped/);
 });

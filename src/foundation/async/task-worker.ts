@@ -112,21 +112,21 @@ export class WorkerPool<Task, Result> {
     try {
       return await worker.run(task);
     } finally {
-      const stop = (): void => this.#stop(worker);
+      const stop = (): void => void this.#stop(worker);
       if (worker.isRunning) this.#workers.set(worker, this.#clock.after(this.#idleMilliseconds, stop));
       else stop();
     }
   }
 
-  /** Stops all threads and rejects their tasks. A later task starts a new thread. */
-  stopAll(): void {
-    for (const worker of this.#workers.keys()) this.#stop(worker);
+  /** Rejects all tasks immediately, and resolves when their threads have exited. A later task starts a new thread. */
+  async stopAll(): Promise<void> {
+    await Promise.all(Array.from(this.#workers.keys(), (worker) => this.#stop(worker)));
   }
 
-  #stop(worker: TaskWorker<Task, Result>): void {
+  #stop(worker: TaskWorker<Task, Result>): Promise<void> {
     this.#workers.get(worker)?.cancel();
     this.#workers.delete(worker);
-    void worker.terminate();
+    return worker.terminate();
   }
 }
 

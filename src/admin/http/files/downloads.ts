@@ -6,20 +6,27 @@ import { Problem } from "../problem.ts";
 
 /**
  * Streamed responses. If a download fails or the broker stops, the connection is aborted, so that the client cannot
- * mistake a truncated file for a complete file.
+ * mistake a truncated file for a complete file. The listener has stopped only when every source has cleaned up.
  */
 export class Downloads {
   readonly #running = new Set<Readable>();
+  #isClosing = false;
 
   /** Must be constructed before the listener starts. */
   constructor(api: FastifyInstance) {
     api.addHook("preClose", async () => {
-      for (const stream of this.#running) stream.destroy(new Problem("not-running", "the broker is stopping"));
+      this.#isClosing = true;
+      for (const stream of this.#running) stream.destroy(stopping());
+    });
+    // The server waits only for connections, and the source of a canceled download outlives its connection.
+    api.addHook("onClose", async () => {
+      await Promise.all(Array.from(this.#running, (stream) => new Promise((resolve) => stream.once("close", resolve))));
     });
   }
 
-  /** Returns the stream to pass to `reply.send`. */
+  /** Returns the stream to pass to `reply.send`. @throws Problem if the listener is stopping */
   begin({ raw, request }: FastifyReply, chunks: AsyncIterable<string | Uint8Array>): Readable {
+    if (this.#isClosing) throw stopping();
     const stream = Readable.from(whileAuthorized(request, chunks));
     this.#running.add(stream);
     stream.once("close", () => this.#running.delete(stream));
@@ -27,6 +34,10 @@ export class Downloads {
     stream.once("error", () => abort(raw));
     return stream;
   }
+}
+
+function stopping(): Problem {
+  return new Problem("not-running", "the broker is stopping");
 }
 
 /** A slow reader can keep a download open for long after its key or login was revoked. */

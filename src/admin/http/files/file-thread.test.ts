@@ -12,5 +12,14 @@ it("files can be changed after a change that has ended its thread", async () => 
   const thread = new FileThread(systemClock);
   await assert.rejects(thread.call("no such change" as "readText", { path }), /is not a function/);
   for (let count = 0; count < 2; count++) assert.equal((await thread.call("readText", { path })).text, "x");
-  thread.close();
+  await thread.close();
+});
+
+it("a change that is still queued at the close starts no new thread", async () => {
+  const path = join(temporaryFolder("file-thread"), "text");
+  writeFileSync(path, "x");
+  const thread = new FileThread(systemClock);
+  const refused = assert.rejects(thread.call("readText", { path }), /the broker is stopping/);
+  await thread.close();
+  await refused;
 });

@@ -30,20 +30,24 @@ const idleMilliseconds = 10_000;
 export class FileThread {
   readonly #pool: WorkerPool<FileTask, FileAnswer>;
   #waiting = 0;
+  #isClosed = false;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(clock: Clock) {
     this.#pool = new WorkerPool({ program, name: "file change" }, clock, idleMilliseconds);
   }
 
-  /** @throws AkasaError if the change fails, or Problem if the queue is full */
+  /** @throws AkasaError if the change fails, or Problem if the queue is full or the thread is closed */
   async call<Name extends ChangeName>(
     name: Name,
     args: Parameters<Changes[Name]>[0],
   ): Promise<Awaited<ReturnType<Changes[Name]>>> {
     if (this.#waiting >= waitingMax) throw new Problem("busy", `${waitingMax} file changes are already queued`);
     this.#waiting++;
-    const answer = this.#last.then(() => this.#pool.run({ name, args }));
+    const answer = this.#last.then(() => {
+      if (this.#isClosed) throw new Problem("not-running", "the broker is stopping");
+      return this.#pool.run({ name, args });
+    });
     this.#last = answer.catch(() => {});
     try {
       const response = await answer;
@@ -55,8 +59,9 @@ export class FileThread {
     }
   }
 
-  /** Stops the thread. The next change starts a new thread. */
-  close(): void {
-    this.#pool.stopAll();
+  /** Rejects the changes that have not ended, and resolves when the thread has exited. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#pool.stopAll();
   }
 }

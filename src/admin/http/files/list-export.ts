@@ -66,10 +66,11 @@ export function offerListFiles(api: FastifyInstance): void {
       const { properties: columns = {} } = item.$ref === undefined ? item : (this.getSchema(item.$ref) as ObjectSchema);
       const name = route.url.split("/").findLast((part) => !part.startsWith(":"));
       const text = format === "csv" ? csvText(first, pageAt, Object.keys(columns)) : jsonText(first, pageAt);
+      const stream = downloads.begin(reply, text);
       return reply
         .type(formats[format].type)
         .header("content-disposition", `attachment; filename="${name}.${format}"`)
-        .send(downloads.begin(reply, text));
+        .send(stream);
     };
   });
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -60,6 +61,23 @@ describe("/backup", () => {
     while (existsSync(left)) await turn();
   });
 
+  it("leaves no thread and no files behind a stop, also if its client has gone", async () => {
+    const data_dir = join(temporaryFolder("canceled-backup"), "data");
+    await importLines(data_dir, largeExport(1));
+    const before = readdirSync(data_dir);
+    const started = once(process, "worker");
+    let isRunning = true;
+    {
+      await using backups = await startBackups(data_dir);
+      const { body } = await fetch(backups.url);
+      const [worker] = await started;
+      worker.once("exit", () => (isRunning = false));
+      await body?.cancel();
+    }
+    assert.equal(isRunning, false);
+    assert.deepEqual(readdirSync(data_dir), before);
+  });
+
   it("is one of four at most, also when all begin while the broker still cleans up", async () => {
     const data_dir = join(temporaryFolder("many-backups"), "data");
     await importLines(data_dir, largeExport());
@@ -89,11 +107,11 @@ describe("/backup", () => {
   });
 });
 
-/** More than the buffers between two sockets hold. */
-async function* largeExport(): AsyncGenerator<string> {
+/** By default, more than the buffers between two sockets hold. */
+async function* largeExport(megabytes = 12): AsyncGenerator<string> {
   yield headLine;
   const payload = randomBytes(1024 * 1024).toString("base64");
-  for (let number = 0; number < 12; number++) {
+  for (let number = 0; number < megabytes; number++) {
     const rest = {
       qos: 1,
       retain: true,

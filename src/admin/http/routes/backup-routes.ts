@@ -43,6 +43,7 @@ export function addBackupRoutes(
   // tables. This broker holds the data directory by now, so no other process has a backup in it.
   const started = files.control?.current;
   const cleaned = started !== undefined && storesAnything(started) ? removeCopies(started) : Promise.resolve();
+  api.addHook("onClose", () => cleaned);
   api.get("/backup/origin", { config: { role: "admin" }, schema: { hide: true } }, async ({ owner }) => {
     if (owner !== localOwner) throw new Problem("not-allowed", "only a command on the broker's machine can do this");
     logger.info("complete backup requested");
@@ -87,7 +88,6 @@ export function addBackupRoutes(
       // Await first: checking and incrementing `running` must happen in the same turn.
       await cleaned;
       if (running >= backupsMax) throw new Problem("busy", `${backupsMax} backups are already running`);
-      running++;
       // This route applies its own timeout to slow clients.
       request.raw.socket.setTimeout(0);
       const abort = (): void => {
@@ -95,6 +95,7 @@ export function addBackupRoutes(
       };
       const chunks = backupOf(config, files.clock, logger, (lost) => (missing = lost));
       const lines = downloads.begin(reply, withReadTimeout(chunks, files.clock, abort));
+      running++;
       const caller = { user: request.owner?.name, address: request.clientAddress };
       logger.info("backup started", caller);
       lines.once("close", () => {

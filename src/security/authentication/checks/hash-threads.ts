@@ -48,6 +48,6 @@ export class HashThreads {
   /** Terminates all threads, including busy ones. */
   close(): void {
     this.#closed = true;
-    this.#pool.stopAll();
+    void this.#pool.stopAll();
   }
 }
