@@ -56,27 +56,43 @@ async function rename(
     if (unapplied === null) throw new Problem("changed", `another request has changed ${flow} or ${to}`);
     reportUnapplied(reply, unapplied);
   };
+  const undo = `delete the file and the queue of ${to}, and run \`akasa flows resume ${flow}\``;
+  const finish = `run \`akasa flows move ${flow} ${to}\`, and remove \`paused\` from its file`;
   await broker.call("setFlowPaused", { flow, paused: true });
   try {
     await swap(target, held);
     // The new flow must queue messages before the old flow stops doing so.
-    const isOpen = await until(async () => (await stateOf(broker, to)) === "paused");
+    const isOpen = await until(broker, async () => (await stateOf(broker, to)) === "paused");
+    if (isStopping(broker)) throw interrupted(undo);
     if (!isOpen) throw new Problem("flow-unchanged", `${to} did not start; nothing was changed`);
     await swap(old, null);
   } catch (error) {
+    // A rollback needs the broker, and half of it would leave an orphaned queue.
+    if (isStopping(broker)) throw error;
     if ((await swapFile(broker, created, null).catch(() => null)) !== null)
-      await until(async () => (await broker.call("deleteFlowQueue", { flow: to }))?.ok !== false);
+      await until(broker, async () => (await broker.call("deleteFlowQueue", { flow: to }))?.ok !== false);
     if (status.state !== "paused" || status.error !== "")
       await broker.call("setFlowPaused", { flow, paused: wasPaused });
     throw error;
   }
   if (wasPaused) await broker.call("setFlowPaused", { flow: to, paused: true });
-  if (!(await until(async () => (await broker.call("moveFlowQueue", { flow, to, hasOverlap: true }))?.ok !== false))) {
-    const rest = `run \`akasa flows move ${flow} ${to}\`, and remove \`paused\` from its file`;
-    throw new Problem("flow-queue-unchanged", `${to} is paused without the queue of ${flow}; ${rest}`);
-  }
+  const move = { flow, to, hasOverlap: true };
+  const isMoved = await until(broker, async () => (await broker.call("moveFlowQueue", move))?.ok !== false);
+  if (isStopping(broker)) throw interrupted(finish);
+  if (!isMoved) throw new Problem("flow-queue-unchanged", `${to} is paused without the queue of ${flow}; ${finish}`);
   await swap(created, old.text);
-  await until(async () => (await stateOf(broker, to)) !== undefined);
+  await until(broker, async () => (await stateOf(broker, to)) !== undefined);
+}
+
+function isStopping({ state }: Broker): boolean {
+  return state !== "running";
+}
+
+function interrupted(remedy: string): Problem {
+  return new Problem(
+    "not-running",
+    `the broker stopped during the rename, so the flow is paused; after the start, ${remedy}`,
+  );
 }
 
 async function obstacleOf(files: ConfiguredFiles, flow: string, { text }: DefinitionFile): Promise<string | null> {
@@ -96,8 +112,9 @@ async function stateOf(broker: Broker, flow: string): Promise<string | undefined
   return (await broker.call("flows", null)).find(({ name }) => name === flow)?.state;
 }
 
-async function until(isDone: () => Promise<boolean>): Promise<boolean> {
-  for (let attempt = 0; attempt < waiting.attempts; attempt++) {
+/** Gives up when the broker stops. A stopped broker's results are empty, so check its state before you trust them. */
+async function until(broker: Broker, isDone: () => Promise<boolean>): Promise<boolean> {
+  for (let attempt = 0; attempt < waiting.attempts && !isStopping(broker); attempt++) {
     if (await isDone()) return true;
     await pause(systemClock, waiting.milliseconds);
   }
