@@ -12,6 +12,7 @@ import {
   silentLogger,
   systemClock,
   WatchedFile,
+  within,
   AkasaError,
 } from "../../foundation/base/mod.ts";
 import type { Broker, ClusterStatus, ListenerStats } from "../../server/broker/mod.ts";
@@ -337,10 +338,12 @@ async function serve(
     extend,
   });
   const close = async (timeoutMilliseconds: number): Promise<void> => {
+    const endsAt = clock.now() + timeoutMilliseconds;
     const deadline = clock.after(timeoutMilliseconds, () => app.server.closeAllConnections());
     handshakes?.close();
     await app.close();
     deadline.cancel();
+    await within(clock, Math.max(0, endsAt - clock.now()), app.changes.ended());
     metrics?.stop();
     keys?.close();
     users?.close();

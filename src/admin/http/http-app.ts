@@ -8,6 +8,7 @@ import {
   exceedsValues,
   type Logger,
   nameOfPart,
+  RunningWork,
 } from "../../foundation/base/mod.ts";
 import { deriveBodyLimits } from "./body-limit.ts";
 import { ConnectionLimit } from "./connection-limit.ts";
@@ -20,6 +21,8 @@ import { Problem } from "./problem.ts";
 declare module "fastify" {
   interface FastifyInstance {
     readonly connectionLimit: ConnectionLimit;
+    /** The running handlers of requests that change something. `close` waits only for those with a client. */
+    readonly changes: RunningWork;
   }
 }
 
@@ -89,6 +92,7 @@ export async function createHttpApp({
     },
   });
   deriveBodyLimits(app, bodyBytesMax);
+  trackChanges(app);
   limitPipelines(app.server);
   limitConnections(app, new ConnectionLimit(app.server, { clock, logger, basePath }));
   limitJson(app, valuesMax ?? defaultValuesMax);
@@ -154,12 +158,29 @@ function sendMalformedUrl(error: FastifyError, url: string, reply: FastifyReply)
   else void reply.type("application/problem+json").send(new Problem("bad-request", error.message).body);
 }
 
+function trackChanges(app: FastifyInstance): void {
+  app.decorate("changes", new RunningWork());
+  app.addHook("onRoute", (route) => {
+    const { method, handler } = route;
+    if (method === "GET" || method === "HEAD") return;
+    route.handler = function handle(request, reply) {
+      const result = handler.call(this, request, reply);
+      return result instanceof Promise ? app.changes.track(result) : result;
+    };
+  });
+}
+
 function limitConnections(app: FastifyInstance, limit: ConnectionLimit): void {
+  let isClosing = false;
   app.decorate("connectionLimit", limit);
   app.addHook("onSend", async ({ raw }, reply) => {
-    if (limit.mustGiveWay(raw.socket)) reply.header("connection", "close");
+    // The server closes only the connections that are idle when its stop begins.
+    if (isClosing || limit.mustGiveWay(raw.socket)) reply.header("connection", "close");
   });
-  app.addHook("preClose", async () => limit.close());
+  app.addHook("preClose", async () => {
+    isClosing = true;
+    limit.close();
+  });
 }
 
 /** Gives a request ten seconds to arrive completely, unless it is an authorized upload. */

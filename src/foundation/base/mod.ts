@@ -73,6 +73,7 @@ export { Redactor, withoutUrlCredentials } from "./logging/redact.ts";
 export { isIntendedDrop } from "./intended-drop.ts";
 export { isError } from "./errors/is-error.ts";
 export { runImmediately } from "./time/real-timers.ts";
+export { RunningWork } from "./time/running-work.ts";
 export { runtimeName } from "./runtime.ts";
 export { fingerprintOf } from "./text/fingerprint.ts";
 export { readShared, type SharedText, updateShared } from "./text/shared-text.ts";

@@ -14,6 +14,7 @@ import {
   silentLogger,
   systemClock,
   unpredictableRandom,
+  within,
 } from "../../foundation/base/mod.ts";
 import {
   acmeFilesOf,
@@ -323,6 +324,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await shard.stop(timeoutMilliseconds);
     if (buffersEvents(config)) services.onBuffering?.(null);
     actions.operations.stop();
+    await within(clock, timeoutMilliseconds, actions.operations.fileChanges.ended());
     await Promise.all([hookSet.stop(), logins?.close()]);
     transport.close();
     accessSources.dispose();
