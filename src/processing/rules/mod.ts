@@ -10,7 +10,7 @@ export type { SparkplugProblem } from "./decoders/sparkplug-problems.ts";
 export { rebirthPayload } from "./decoders/sparkplug-schema.ts";
 export { typeNameOf } from "./decoders/sparkplug-values.ts";
 export { birthTopicOf, certificatesPrefix, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
-export { bytesPerValue, isTooManyValues, TooManyValues, ValueLimit } from "./decoders/value-limit.ts";
+export { bytesPerValue, TooManyValues, ValueLimit } from "./decoders/value-limit.ts";
 export { isCausedByNull, isWrongType } from "./expressions/evaluation-error.ts";
 export { type Expression, Expressions } from "./expressions/expressions.ts";
 export {
@@ -20,7 +20,6 @@ export {
   type NamesOrigin,
   UnknownUserName,
   unknownUserName,
-  UnreadablePayload,
 } from "./expressions/message-names.ts";
 export type { PayloadMember } from "./expressions/payload-member.ts";
 export { payloadOf, plainValue, presentValue } from "./expressions/plain-value.ts";

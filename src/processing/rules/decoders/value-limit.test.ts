@@ -11,7 +11,7 @@ import { plainValue } from "../expressions/plain-value.ts";
 import { BirthTable } from "./birth-table.ts";
 import { Decoder } from "./decoder.ts";
 import { formatsOf } from "./formats.ts";
-import { isTooManyValues, ValueLimit } from "./value-limit.ts";
+import { TooManyValues, ValueLimit } from "./value-limit.ts";
 
 const directory = temporaryFolder("value-limit");
 writeFileSync(
@@ -27,6 +27,11 @@ function decoded(format: unknown, payload: Uint8Array | string, valuesMax = 100,
   const decoder = new Decoder(formatsOf(format), { directory, bytesMax: 1 << 24, limit: new ValueLimit(valuesMax) });
   const context = { topic, births: new BirthTable(), number: 1, at: 0, isRetry: false };
   return decoder.decode(Buffer.from(payload), context).value;
+}
+
+/** True if the error, or the error of a decoder that it wraps, is a {@link TooManyValues}. */
+function isTooManyValues(error: unknown): boolean {
+  return error instanceof TooManyValues || (error instanceof Error && error.cause instanceof TooManyValues);
 }
 
 const hex = (digits: string): Buffer => Buffer.from(digits, "hex");

@@ -57,8 +57,3 @@ export class ValueLimit {
     this.count(values * bytesPerValue);
   }
 }
-
-/** True if the error, or the error of a decoder that it wraps, is a {@link TooManyValues}. */
-export function isTooManyValues(error: unknown): boolean {
-  return error instanceof TooManyValues || (error instanceof Error && error.cause instanceof TooManyValues);
-}
