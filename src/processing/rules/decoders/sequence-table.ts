@@ -10,9 +10,6 @@ const bucketCount = 1024;
 /** No scope has such a key, because a topic cannot contain a wildcard. */
 const keyPrefix = "+seq/";
 
-/** Version 0.2.0 reads every record as a scope. With these members, it finds a scope without births. */
-const emptyScope = { generations: [], changedAt: { number: 0, at: 0 } } as const;
-
 /** The stored state of an edge node. */
 interface Counter {
   readonly seq: number;
@@ -67,7 +64,7 @@ export class SequenceTable {
   /** The content of a record; null if it is empty. */
   jsonOf(key: string): string | null {
     const counters = [...(this.#buckets.get(key) ?? [])];
-    return counters.length === 0 ? null : JSON.stringify({ ...emptyScope, counters });
+    return counters.length === 0 ? null : JSON.stringify({ counters });
   }
 
   /** Records a message, and returns the number of messages that are missing before it. */
