@@ -134,13 +134,7 @@ export class Periods implements WindowContent {
   }
 
   isFinal(time: number): boolean {
-    return this.finalUntil(time) > time;
-  }
-
-  /** The end of the final range that contains a time; otherwise that time. */
-  finalUntil(time: number): number {
-    const index = this.#final.findLastIndex((bound) => bound <= time);
-    return index % 2 === 0 ? (this.#final[index + 1] ?? time) : time;
+    return this.#final.findLastIndex((bound) => bound <= time) % 2 === 0;
   }
 
   /** True if any part of a period has a window or is final. */
