@@ -76,8 +76,6 @@ export class Connection implements ChannelOwner, ClientWriter {
   limits: ClientLimits;
   /** The session key. Copied from the session, so that handling a PUBLISH need not read the session. */
   clientId = "";
-  /** True if the client has left its identifier to the server. */
-  hasAssignedId = false;
   #permissions: Permissions | null = null;
   /** Pending retained message replays for new subscriptions; null if there are none. */
   pendingRetained: PendingRetained[] | null = null;

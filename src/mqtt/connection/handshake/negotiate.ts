@@ -34,7 +34,6 @@ export interface ConnectParameters {
  * @throws ProtocolError if the CONNECT must be rejected
  */
 export function negotiate(connection: Connection, packet: ConnectPacket, assigned: boolean): ConnectParameters {
-  connection.hasAssignedId = assigned;
   const { settings } = connection.context;
   if (connection.listener.protocolVersions?.includes(packet.version) === false) {
     const message = "a protocol version that the listener does not accept";
