@@ -10,6 +10,7 @@ export { type RemoteBacklog, CrossShardGroup } from "./cross-shard-group.ts";
 export {
   type DeliveryOptions,
   type FilterNode,
+  localFilterOf,
   makeSubscription,
   type Subscriber,
   type Subscription,

@@ -1,5 +1,13 @@
 import type { Linked } from "../../foundation/base/mod.ts";
-import type { FilterTarget, Qos, SubscriptionOptions, TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
+import {
+  type FilterTarget,
+  filterText,
+  localName,
+  type Qos,
+  type SubscriptionOptions,
+  type TopicFilter,
+  type TopicName,
+} from "../../foundation/protocol/mod.ts";
 import type { SharedGroup, SharedMessage } from "./shared-group.ts";
 
 /** How well a member of a shared group can take a message, from best to worst. */
@@ -162,4 +170,9 @@ export function mergeByIdentifier(parts: readonly Subscription[]): Subscription[
  */
 export function withoutNoLocal(entry: Subscription): Subscription | null {
   return entry.noLocal ? entry.withoutNoLocal : entry;
+}
+
+/** Returns the filter without its tenant, and with the `$share/NAME/` prefix of a shared subscription. */
+export function localFilterOf({ node, group }: Subscription): string {
+  return filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
 }

@@ -1,11 +1,10 @@
 // A client needs no right to the subscriptions that `afterConnect` hooks have made for its login. Their filters are
 // part of the session's last connection, which the store, handoffs and exports carry. A release that does not know
 // them omits them when the client connects, so a record without them means that the origins are unknown.
-import { filterText, localName } from "../../foundation/protocol/mod.ts";
 import { decodeLastConnection, type SubscriptionOrigin } from "../../storage/store/mod.ts";
-import type { Subscription } from "../router/mod.ts";
+import { localFilterOf, type Subscription } from "../router/mod.ts";
 
-/** By filter, without the tenant: the subscriptions that a hook has made, or may have made. */
+/** By {@link localFilterOf}: the subscriptions that a hook has made, or may have made. */
 export type SubscriptionOrigins = ReadonlyMap<string, SubscriptionOrigin>;
 
 /** The parts of a session that tell the origins of its subscriptions. */
@@ -25,10 +24,5 @@ export function originsOf({ writer, lastConnection, subscriptions, context }: Wi
   if (origins !== undefined) return origins.length === 0 ? none : new Map(origins);
   // Without such a hook, no subscription is made for a login.
   if (context.hooks.afterConnect === null) return none;
-  return new Map(Array.from(subscriptions, (subscription) => [originKeyOf(subscription), "unknown"]));
-}
-
-/** Returns the key of a subscription in {@link SubscriptionOrigins}. */
-export function originKeyOf({ node, group }: Subscription): string {
-  return filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
+  return new Map(Array.from(subscriptions, (subscription) => [localFilterOf(subscription), "unknown"]));
 }

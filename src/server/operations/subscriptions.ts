@@ -1,6 +1,6 @@
 import { StripedMap } from "../../foundation/base/mod.ts";
-import { clientFields, filterText, localName, type Qos } from "../../foundation/protocol/mod.ts";
-import type { MatchingFilters, Subscription } from "../../mqtt/router/mod.ts";
+import { clientFields, type Qos } from "../../foundation/protocol/mod.ts";
+import { localFilterOf, type MatchingFilters, type Subscription } from "../../mqtt/router/mod.ts";
 import type { Session, SessionRegistry } from "../../mqtt/session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
@@ -39,7 +39,7 @@ export function listSubscriptions(
 ): PagePart<SubscriptionReport> | null {
   const session = context.dependencies.sessions.get(sessionKeyOf({ clientId, tenant }));
   if (session === null) return null;
-  const { items, next } = pageAfter(session.subscriptions, filterOf, { after, limit });
+  const { items, next } = pageAfter(session.subscriptions, localFilterOf, { after, limit });
   return { items: items.map(subscriptionReport), next };
 }
 
@@ -107,14 +107,9 @@ function matchingOf({ subscriptions }: Session, filters: MatchingFilters): Subsc
   return found;
 }
 
-/** Returns the filter as the client sent it. */
-function filterOf({ node, group }: Subscription): string {
-  return filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
-}
-
 export function subscriptionReport(subscription: Subscription): SubscriptionReport {
   const { qos, noLocal, retainAsPublished, identifiers } = subscription;
-  return { filter: filterOf(subscription), qos, noLocal, retainAsPublished, identifier: identifiers?.[0] ?? null };
+  return { filter: localFilterOf(subscription), qos, noLocal, retainAsPublished, identifier: identifiers?.[0] ?? null };
 }
 
 /**

@@ -1,7 +1,7 @@
 // Keeps a connection's `SubscriptionOrigins` up to date, in memory and in the store.
 import { decodeLastConnection, encodeLastConnection } from "../../../storage/store/mod.ts";
-import type { Subscription } from "../../router/mod.ts";
-import { originKeyOf, originsOf, recordConnected, type Session } from "../../session/mod.ts";
+import { localFilterOf, type Subscription } from "../../router/mod.ts";
+import { originsOf, recordConnected, type Session } from "../../session/mod.ts";
 import type { Connection } from "../connection.ts";
 import { describeConnection } from "../connection-record.ts";
 
@@ -11,7 +11,7 @@ export function inheritOrigins(connection: Connection, session: Session | null):
   if (session === null || origins === null || origins.size === 0) return;
   const { userName } = session.writer?.identity ?? decodeLastConnection(session.lastConnection);
   for (const subscription of session.subscriptions) {
-    const key = originKeyOf(subscription);
+    const key = localFilterOf(subscription);
     const origin = origins.get(key);
     if (origin === "unknown" || (origin === "login" && userName === connection.identity.userName))
       (connection.origins ??= new Map()).set(key, origin);
@@ -29,7 +29,7 @@ export function noteOrigin(
 ): void {
   if (connection.origins === null && kind !== "login") return;
   const origins = (connection.origins ??= new Map());
-  const key = originKeyOf(subscription);
+  const key = localFilterOf(subscription);
   const known = origins.get(key);
   if (known === "login" ? kind !== "new" : known === undefined && kind !== "login") return;
   if (kind === "login") origins.set(key, "login");

@@ -1,6 +1,6 @@
 import { HookMessage, type HookPoint } from "../../hooks/mod.ts";
-import { clientFields, filterText, localName } from "../../../foundation/protocol/mod.ts";
-import type { Subscription } from "../../router/mod.ts";
+import { clientFields } from "../../../foundation/protocol/mod.ts";
+import { localFilterOf, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { DropReports } from "./drop-message.ts";
 
@@ -9,11 +9,12 @@ export function admitted(
   { hooks, statistics }: DropReports,
   point: HookPoint<"deliver">,
   publication: Publication,
-  { subscriber, node, group }: Subscription,
+  subscription: Subscription,
 ): Publication | null {
+  const { subscriber } = subscription;
   const message = new HookMessage(publication, null);
   const { clientId, tenant } = clientFields(subscriber.clientId);
-  const filter = filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
+  const filter = localFilterOf(subscription);
   const delivery = tenant === undefined ? { clientId, filter, message } : { clientId, tenant, filter, message };
   const verdict = hooks.admits(point, delivery);
   const result = verdict === true ? message.result() : null;
