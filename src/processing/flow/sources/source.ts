@@ -57,6 +57,7 @@ export class ReceivingLoop implements Source {
   readonly #closing = new AbortController();
   readonly #clock: Clock;
   readonly #receiver: Receiver;
+  readonly #after: Promise<void> | undefined;
   #isFinishing = false;
   #wake: () => void = () => {};
 
@@ -66,7 +67,8 @@ export class ReceivingLoop implements Source {
   ) {
     this.#clock = clock;
     this.#receiver = receiver;
-    void this.#run(onUpdate, after);
+    this.#after = after;
+    void this.#run(onUpdate);
   }
 
   tryNow(): void {
@@ -78,12 +80,14 @@ export class ReceivingLoop implements Source {
     await within(this.#clock, finishMilliseconds, this.#receiver.finish());
     this.#closing.abort(new Error("the flow was closed"));
     this.#wake();
+    // The next source waits only for this one.
+    await this.#after;
   }
 
-  async #run(onUpdate: (update: WriterUpdate) => void, after: Promise<void> | undefined): Promise<void> {
+  async #run(onUpdate: (update: WriterUpdate) => void): Promise<void> {
     const { signal } = this.#closing;
     const isOver = (): boolean => this.#isFinishing;
-    await after;
+    await this.#after;
     while (!isOver()) {
       const receiving = this.#receiver.receive(signal, () => onUpdate({ state: "running" }));
       const error: unknown = await receiving.catch((reason: unknown) => reason);
