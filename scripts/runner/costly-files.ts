@@ -10,6 +10,7 @@ export const costlyFiles: readonly string[] = [
   "src/admin/http/auth/dashboard-users.test.ts",
   "src/admin/http/auth/tenant-scope.test.ts",
   "src/admin/http/body-limit.test.ts",
+  "src/admin/http/definitions/flow-rename.test.ts",
   "src/admin/http/document/complete-document.test.ts",
   "src/admin/http/emqx/emqx-routes.test.ts",
   "src/admin/http/https.test.ts",

@@ -1,6 +1,6 @@
 // Work that is under way when the broker and its HTTP listener stop.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it, mock } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -63,28 +63,3 @@ it("a response during the stop closes its connection, which would otherwise dela
   assert.equal((await response).headers.get("connection"), "close");
   await stopped;
 });
-
-for (const [operation, files, remedy] of [
-  ["setFlowPaused", ["new.yaml", "old.yaml"], /akasa flows resume old/],
-  ["moveFlowQueue", ["new.yaml"], /akasa flows move old new/],
-] as const) {
-  it(`a rename fails with the remaining steps if the broker stops at ${operation}`, async () => {
-    const flows_dir = temporaryFolder("stop-rename");
-    writeFileSync(join(flows_dir, "old.yaml"), `from: [a]\nto: { topic: '"b"' }\n`);
-    await using api = await startTestApi({ flows_dir });
-    const { broker } = api.admin;
-    const { call } = broker;
-    mock.method(broker, "call", async (...[name, args]: Parameters<typeof call>) => {
-      if (name === operation) await broker.stop();
-      return call(name, args);
-    });
-    const response = await api.request("/flows/old/rename", { method: "POST", body: { to: "new" } });
-    assert.equal(response.status, 503);
-    assert.match(await response.text(), remedy);
-    assert.deepEqual(
-      readdirSync(flows_dir).filter((name) => name.endsWith(".yaml")),
-      files,
-    );
-    assert.match(readFileSync(join(flows_dir, "new.yaml"), "utf8"), /paused: true/);
-  });
-}

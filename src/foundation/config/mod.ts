@@ -55,6 +55,7 @@ export { isHeapExhausted, memoryBudget, memoryNeededFor, memoryWarning } from ".
 export { type ShardBudget, shardBudget } from "./memory-defaults.ts";
 export { isMapping, withDefaults } from "./defaults.ts";
 export { patchYaml } from "./patch-yaml.ts";
+export { pendingRenamesPathOf } from "./pending-renames-path.ts";
 export {
   allHooksOf,
   isWebAssembly,

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { makeApiKey } from "../../../src/admin/http/mod.ts";
 import { akasaMain } from "../../kit/akasa-main.ts";
 import { freePorts, type RealClient, run, shardsUnderTest, temporaryFolder } from "../../kit/mod.ts";
@@ -26,7 +27,11 @@ interface Line {
 /** A broker process whose flows write the topic `r` to a file. */
 class Site implements AsyncDisposable {
   readonly #folder = temporaryFolder("flow-orphans");
-  readonly #keys = { operator: makeApiKey("ann", "operator"), viewer: makeApiKey("bob", "viewer") };
+  readonly #keys = {
+    operator: makeApiKey("ann", "operator"),
+    viewer: makeApiKey("bob", "viewer"),
+    admin: makeApiKey("eve", "admin"),
+  };
   #process: RealClient | null = null;
   #port = 0;
   #url = "";
@@ -34,7 +39,12 @@ class Site implements AsyncDisposable {
   constructor() {
     mkdirSync(this.path("connections"), { recursive: true });
     writeFileSync(this.path("connections/archive.yaml"), "file: { directory: ../out }");
-    writeFileSync(join(this.#folder, "keys"), `${this.#keys.operator.line}\n${this.#keys.viewer.line}\n`);
+    writeFileSync(
+      join(this.#folder, "keys"),
+      Object.values(this.#keys)
+        .map(({ line }) => `${line}\n`)
+        .join(""),
+    );
   }
 
   path(file: string): string {
@@ -68,8 +78,8 @@ class Site implements AsyncDisposable {
     return this.#process?.line(pattern) ?? assert.fail("the broker is not running");
   }
 
-  async kill(): Promise<void> {
-    await this.#process?.stop("SIGKILL");
+  async kill(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<void> {
+    await this.#process?.stop(signal);
     this.#process = null;
   }
 
@@ -83,7 +93,12 @@ class Site implements AsyncDisposable {
     }
   }
 
-  request(path: string, method = "GET", body?: object, role: "operator" | "viewer" = "operator"): Promise<Response> {
+  request(
+    path: string,
+    method = "GET",
+    body?: object,
+    role: "operator" | "viewer" | "admin" = "operator",
+  ): Promise<Response> {
     const authorization = `Bearer ${this.#keys[role].key}`;
     const headers = body === undefined ? { authorization } : { authorization, "content-type": "application/json" };
     return fetch(`${this.#url}/api/v1${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) });
@@ -249,4 +264,24 @@ describe("moving an orphaned queue", () => {
     await site.logged(/flow queue is orphaned/);
     await eventually(() => site.publish(5));
   });
+});
+
+describe("an interrupted rename", () => {
+  for (const signal of ["SIGKILL", "SIGTERM"] as const) {
+    it(`is completed by the start after a ${signal}, and the flow writes every message`, async () => {
+      await using site = new Site();
+      site.write("old", { paused: true });
+      await site.start();
+      await site.publish(1, 5000);
+      const renaming = site.request("/flows/old/rename", "POST", { to: "new" }, "admin").catch(() => null);
+      while (!existsSync(site.path("new.yaml"))) await turn();
+      await site.kill(signal);
+      await renaming;
+      await site.start();
+      await site.publish(5001, 6000);
+      await eventually(async () => assert.equal(existsSync(site.path(".renames.json")), false));
+      await site.lists("new paused 6000 0");
+      assert.deepEqual(await site.drain("new"), range(1, 6000));
+    });
+  }
 });

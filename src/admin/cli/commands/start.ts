@@ -16,6 +16,7 @@ import {
   isPackagedFile,
   type LoadedConfig,
   parseListenerAddress,
+  pendingRenamesPathOf,
   securityWarnings,
   usesClusterCa,
 } from "../../../foundation/config/mod.ts";
@@ -152,6 +153,8 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
     logger.info("akasa dashboard prints a login link");
   await logAuthenticationStatus(loaded, options, logger);
   const telemetry = await startTelemetry(loaded, started, logger);
+  if (config.flows_dir !== null && existsSync(pendingRenamesPathOf(config.flows_dir)))
+    void (await import("../../http/mod.ts")).completeRenames({ broker, control: reload, logger });
   serveSignals(signals, { broker, config: reload, logger, onReloaded: logLoginLink });
   const manager = serviceManager(broker, logger);
   await manager?.ready();

@@ -111,7 +111,8 @@ function contentOf(path: string): Buffer | null {
   throw new Problem("not-shown", `${path} is larger than 1 MiB; edit it on the broker's machine`);
 }
 
-function checkWritable(path: string): void {
+/** @throws Problem if the file or its directory is read-only */
+export function checkWritable(path: string): void {
   const refuse = (subject: string, reason: string): Problem =>
     new Problem("read-only", `${subject} is read-only (${reason}); nothing was changed. Edit its source instead.`);
   for (const subject of [dirname(path), ...(existsSync(path) ? [path] : [])]) {

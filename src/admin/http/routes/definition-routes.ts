@@ -25,6 +25,7 @@ import { reportUnapplied } from "../files/cluster-changes.ts";
 import { configOf, type ConfiguredFiles, missingSetting } from "../files/configured-files.ts";
 import { takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
+import type { RenameDependencies } from "../definitions/flow-rename.ts";
 import { addFlowRenameRoute } from "./flow-rename-route.ts";
 import { addModuleFileRoute } from "./module-file-routes.ts";
 
@@ -59,7 +60,7 @@ const confirmField = Type.Optional(Type.Boolean({ description: "Take over the or
 type Named = { Params: Readonly<Record<string, string>> };
 
 /** Registers the routes that manage flows, connections and rules. */
-export function addDefinitionRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
+export function addDefinitionRoutes(api: FastifyInstance, files: ConfiguredFiles & RenameDependencies): void {
   api.addSchema(Definition);
   api.addSchema(DefinitionSchemas);
   api.get(
