@@ -33,4 +33,5 @@ export type {
 export { closeLockedTenants, tenantLockOf } from "./tenants/locked-tenants.ts";
 export { ConnectionOrder, type LeftoverReport } from "./handshake/connection-order.ts";
 export type { LoginHistory, LoginQuery, LoginTimes } from "./handshake/login-history.ts";
+export { mayHaveSession } from "./access/session-ownership.ts";
 export { principalOf } from "./access/principal.ts";

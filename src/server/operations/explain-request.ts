@@ -10,6 +10,7 @@ import {
   fitsLimits,
   limitFor,
   type ListenerContext,
+  mayHaveSession,
   resolveTenant,
   tenantLockOf,
   topicLimit,
@@ -245,11 +246,7 @@ async function explainConnect(
   if (userName !== null && admission.kept?.hasInTenant("user", qualified(joined.tenant, userName)) === true) {
     return denied("banned", `the user ${userName} is banned; see bans_file`, { who: userName });
   }
-  const owner = context.settings.checksSessionUser === false || userName === ownId ? null : sessions.userOf(clientId);
-  if (owner !== null && owner !== userName && (await context.owners?.isRemoved(owner, joined.tenant, null)) !== true) {
-    const reason = "the client identifier belongs to another user (session_ownership); see akasa sessions release";
-    return denied("clientId", reason, { reason });
-  }
+  if (!(await mayHaveSession({ context, listener, identity }, clientId))) return ofOtherUser(args, listener, identity);
   const banned = admission.banLeft("flapping", clientId, context.turn.now);
   if (banned > 0) {
     const seconds = secondsIn(banned);
@@ -274,6 +271,20 @@ async function explainConnect(
     }
   }
   return withRemarks(access, { takesOver: session?.online === true });
+}
+
+/** Only a login shows whether a user name is passed through, so an assumed name counts as verified. */
+function ofOtherUser(
+  { password }: RequestArgs,
+  { authenticator }: ListenerContext,
+  { userName }: AuthenticationResult,
+): RequestExplanation {
+  const mayBePassedThrough =
+    password === undefined && userName !== null && authenticator.mayVerifyUser?.(userName) === false;
+  const reason =
+    "the client identifier belongs to another user (session_ownership); see akasa sessions release" +
+    (mayBePassedThrough ? "; the result can depend on the login, so repeat the question with a password" : "");
+  return denied("clientId", reason, { reason });
 }
 
 /** Applies the limits and bans that are checked before authentication. */

@@ -15,6 +15,49 @@ export interface OwnerLookups {
   lastConnectionOf(client: { readonly clientId: string; readonly tenant?: string }): Promise<LastConnection | null>;
 }
 
+/** A client that asks for a session. It may be hypothetical. */
+type Applicant = Pick<Connection, "context" | "listener" | "identity">;
+
+/** Returns true unless another user keeps the session on this shard. Changes no state, and logs no refusal. */
+export function mayHaveSession(client: Applicant, clientId: string): boolean | Promise<boolean> {
+  const { context, identity } = client;
+  const owner = isExempt(client, clientId) ? null : context.dependencies.sessions.userOf(clientId);
+  if (owner === null || owner === identity.userName) return true;
+  return mayTakeFrom(client, clientId, owner, lastConnectionHere(client, clientId));
+}
+
+function isExempt({ context, identity }: Applicant, clientId: string): boolean {
+  return context.settings.checksSessionUser === false || identity.userName === localName(clientId);
+}
+
+function isPassedThrough({ context, identity }: Applicant): boolean {
+  if (context.settings.checksSessionUser === true || identity.userName === null) return false;
+  return identity.credential?.isNamePassedThrough === true;
+}
+
+/** The result is the unknown connection while the session is online. */
+function lastConnectionHere({ context }: Applicant, clientId: string): LastConnection {
+  const { sessions } = context.dependencies;
+  const session = sessions.get(clientId) ?? sessions.awaited.get(clientId);
+  return decodeLastConnection(session?.writer === null ? session.lastConnection : "");
+}
+
+function mayTakeFrom(
+  client: Applicant,
+  clientId: string,
+  owner: string,
+  last: LastConnection,
+): boolean | Promise<boolean> {
+  const { context, listener, identity } = client;
+  const { authenticator } = context.listeners.get(last.listener ?? "") ?? listener;
+  // Such a name may change at each login. It still cannot take the session of a user with verified credentials.
+  if (isPassedThrough(client) && authenticator.mayVerifyUser?.(owner) === false) return true;
+  // After a repair has lost the user, a site without users must not be locked out.
+  if (owner === lostUser) return identity.userName === null && context.settings.checksSessionUser === null;
+  if (owner === identity.userName) return true;
+  return context.owners?.isRemoved(owner, tenantOf(clientId), last.listener, last) ?? false;
+}
+
 /** One client's attempt to have the session of its client identifier. */
 export class SessionEntitlement {
   /** The user whose session the client may take. Undefined: any user's. */
@@ -23,21 +66,16 @@ export class SessionEntitlement {
   readonly #clientId: string;
 
   constructor(connection: Connection, clientId: string) {
-    const { context, identity } = connection;
-    const isExempt = context.settings.checksSessionUser === false || identity.userName === localName(clientId);
-    this.userName = isExempt ? undefined : identity.userName;
+    this.userName = isExempt(connection, clientId) ? undefined : connection.identity.userName;
     this.#connection = connection;
     this.#clientId = clientId;
   }
 
   /** @throws ConnectRefused if the session is on this shard, and its user keeps it */
   *checkHere(): PacketSteps {
-    const { sessions } = this.#connection.context.dependencies;
     // The session can get another user during a lookup.
     for (let owner = this.otherOwnerHere(); owner !== null; owner = this.otherOwnerHere()) {
-      const session = sessions.get(this.#clientId) ?? sessions.awaited.get(this.#clientId);
-      const last = decodeLastConnection(session?.writer === null ? session.lastConnection : "");
-      yield* this.#takeFrom(owner, last);
+      yield* this.#takeFrom(owner, lastConnectionHere(this.#connection, this.#clientId));
     }
   }
 
@@ -59,7 +97,7 @@ export class SessionEntitlement {
     const owner = last?.releasedTo ?? last?.userName ?? null;
     if (last !== null && owner !== null) return yield* this.#takeFrom(owner, last);
     // Only the will of the session is left.
-    if (!this.#isPassedThrough) this.refuse();
+    if (!isPassedThrough(this.#connection)) this.refuse();
     this.userName = undefined;
     return undefined;
   }
@@ -92,25 +130,8 @@ export class SessionEntitlement {
     return `${this.#clientId}\0${this.#connection.identity.userName ?? ""}`;
   }
 
-  get #isPassedThrough(): boolean {
-    const { context, identity } = this.#connection;
-    if (context.settings.checksSessionUser === true || identity.userName === null) return false;
-    return identity.credential?.isNamePassedThrough === true;
-  }
-
   *#takeFrom(owner: string, last: LastConnection): PacketSteps {
-    const { context, listener, identity } = this.#connection;
-    const { authenticator } = context.listeners.get(last.listener ?? "") ?? listener;
-    // Such a name may change at each login. It still cannot take the session of a user with verified credentials.
-    const isUnverified = this.#isPassedThrough && authenticator.mayVerifyUser?.(owner) === false;
-    // After a repair has lost the user, a site without users must not be locked out.
-    const isNameless = identity.userName === null && context.settings.checksSessionUser === null;
-    if (owner === lostUser && !isNameless && !isUnverified) this.refuse();
-    const isFree =
-      isUnverified ||
-      owner === lostUser ||
-      owner === identity.userName ||
-      (yield* resultOf(context.owners?.isRemoved(owner, tenantOf(this.#clientId), last.listener, last) ?? false));
+    const isFree = yield* resultOf(mayTakeFrom(this.#connection, this.#clientId, owner, last));
     if (!isFree) this.refuse();
     this.userName = owner;
   }
