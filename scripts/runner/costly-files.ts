@@ -42,6 +42,7 @@ export const costlyFiles: readonly string[] = [
   "src/network/transport/pace.test.ts",
   "src/processing/builtins/hook-loader.test.ts",
   "src/processing/flow/host/flows.test.ts",
+  "src/processing/flow/host/queue-move.test.ts",
   "src/processing/flow/host/window-corrections.test.ts",
   "src/processing/flow/windows/row-claims.test.ts",
   "src/processing/rules/decoders/decoder.test.ts",

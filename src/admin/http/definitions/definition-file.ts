@@ -68,7 +68,8 @@ export async function swapFile(
   // Synchronous from the comparison to the write, so that two requests cannot both create the file.
   const current = contentOf(path);
   if (current === null || before === null ? current !== before : !current.equals(before)) return null;
-  if (content === null) for (const each of withCompanions(path)) rmSync(each, { force: true });
+  // The file itself goes last, so that a crash leaves no companion without it.
+  if (content === null) for (const each of withCompanions(path).toReversed()) rmSync(each, { force: true });
   else {
     // Connections have no rollback, and a copy would keep a replaced secret.
     replaceFile({ path, content, expected: before, previous: document.startsWith("connections/") ? null : before });

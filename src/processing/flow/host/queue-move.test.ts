@@ -6,7 +6,7 @@ import type { LocalClient } from "../../../mqtt/session/mod.ts";
 import { DurableBroker } from "../../../../test/fixtures/shard/durable-broker.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { contentOf } from "../retry-envelope.ts";
-import { moveOf, QueueMove } from "./queue-move.ts";
+import { type MoveNames, moveOf, QueueMove } from "./queue-move.ts";
 
 const names = { from: "old", to: "new" };
 
@@ -31,9 +31,9 @@ async function publish(broker: DurableBroker, sent: string[], count: number): Pr
   await broker.stored();
 }
 
-function startMove({ shard, clock }: DurableBroker): QueueMove {
+function startMove({ shard, clock }: DurableBroker, moved: MoveNames = names): QueueMove {
   const openClient = shard.openLocalClient.bind(shard);
-  const move = new QueueMove(names, { openClient, sessions: shard.sessions.local, wallTimeOf: Number, clock });
+  const move = new QueueMove(moved, { openClient, sessions: shard.sessions.local, wallTimeOf: Number, clock });
   void move.run();
   return move;
 }
@@ -78,5 +78,28 @@ for (const phase of ["merge", "return"] as const) {
     await advanceUntil(broker, () => local.get("$flow/new")?.queued === 0 && received.length >= sent.length);
     assert.deepEqual(received, sent);
     assert.equal(local.has("$flow/old"), false);
+  });
+}
+
+for (const moment of ["before", "during"] as const) {
+  it(`a rename's move that stops ${moment} its merge keeps each message of the overlap once`, async () => {
+    using folder = testFolder();
+    const sent: string[] = [];
+    {
+      await using broker = await DurableBroker.start(folder.path);
+      const clients = ["old", "new"].map((name) => open(broker, name));
+      for (const client of clients) client.subscribe(["r" as TopicFilter]);
+      for (const client of clients) client.close();
+      await publish(broker, sent, 5000);
+      const move = startMove(broker, { ...names, hasOverlap: true });
+      if (moment === "during") await advanceUntil(broker, () => move.transfer.load > 0);
+      move.stop();
+      await broker.stored();
+    }
+    await using broker = await DurableBroker.start(folder.path, 1);
+    const { local } = broker.shard.sessions;
+    startMove(broker);
+    await advanceUntil(broker, () => !local.has("$flow/new/from/old"));
+    assert.equal(local.get("$flow/new")?.load, sent.length);
   });
 }

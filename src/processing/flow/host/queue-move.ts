@@ -70,6 +70,8 @@ export class QueueMove {
   readonly #recent = new Map<string, number>();
   /** Arrival time of the target's first message. */
   #targetStart: number | null = null;
+  /** See {@link MoveNames.hasOverlap}. It is stored as the only record of the transfer queue. */
+  readonly #hasOverlap: boolean;
   #isStopped = false;
 
   constructor(names: MoveNames, dependencies: QueueMoveDependencies) {
@@ -77,6 +79,8 @@ export class QueueMove {
     this.#dependencies = dependencies;
     const refusesWhenFull = dependencies.sessions.get(`$flow/${names.to}`)?.refusesWhenFull ?? true;
     this.#transfer = this.#open(`$flow/${names.to}/from/${names.from}`, refusesWhenFull);
+    if (names.hasOverlap === true) this.#transfer.replaceRecords([{ kind: "flow", value: '{"hasOverlap":true}' }]);
+    this.#hasOverlap = this.transfer.records.length > 0;
   }
 
   /** The transfer queue, whose messages belong to the target flow. */
@@ -198,7 +202,7 @@ export class QueueMove {
         if (targetLog !== undefined) appendRecord(targetLog.session, record, this.#dependencies.clock.now(), "windows");
         fromSource++;
       } else if (older !== null && (newer === null || this.#timeOf(older) <= this.#timeOf(newer))) {
-        if (newer !== null) this.#remember(older);
+        if (newer !== null && this.#pairOrRemember(older, newer)) fromTarget++;
         this.transfer.takeOver(withId(older, source.numberOf(fromSource++)), subscription);
       } else if (newer === null) {
         break;
@@ -213,8 +217,17 @@ export class QueueMove {
     return fromSource + fromTarget;
   }
 
-  #remember(publication: Publication): void {
-    const key = this.#fingerprintOf(publication);
+  /** Returns true if both are one message. The pair then leaves in one commit, because a restart forgets `#recent`. */
+  #pairOrRemember(older: Publication, newer: Publication): boolean {
+    const key = this.#fingerprintOf(older);
+    const isPair =
+      this.#hasOverlap && this.#timeOf(older) === this.#timeOf(newer) && key === this.#fingerprintOf(newer);
+    if (isPair) this.duplicates++;
+    else this.#remember(key);
+    return isPair;
+  }
+
+  #remember(key: string): void {
     this.#recent.set(key, (this.#recent.get(key) ?? 0) + 1);
     if (this.#recent.size < 2 * comparedMax) return;
     for (const old of [...this.#recent.keys()].slice(0, comparedMax)) this.#recent.delete(old);
@@ -225,7 +238,7 @@ export class QueueMove {
     const time = this.#timeOf(publication);
     this.#targetStart ??= time;
     // If one queue ends in the millisecond in which the other starts, equal messages may have been published twice.
-    const isUncertain = this.names.hasOverlap !== true && isSourceEmpty && time === this.#targetStart;
+    const isUncertain = !this.#hasOverlap && isSourceEmpty && time === this.#targetStart;
     if (this.#recent.size === 0 || isUncertain) return false;
     const key = this.#fingerprintOf(publication);
     const count = this.#recent.get(key) ?? 0;
