@@ -111,3 +111,11 @@ it("a second rename of a flow is refused, and does not disturb the first", async
   assert.match(second, /another rename of old or new is running/);
   assert.deepEqual(site.files(), ["new.yaml"]);
 });
+
+it("a damaged record of renames is named in the refusal of a rename", async () => {
+  const site = newSite();
+  writeFileSync(site.path(".renames.json"), "x");
+  await using api = await site.start();
+  assert.match(await (await rename(api)).text(), /renames\.json is unreadable or damaged/);
+  assert.deepEqual(await flowsOf(api), ["old false 0"]);
+});

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { replaceFile, rmSync } from "../../../foundation/base/mod.ts";
 import { pendingRenamesPathOf } from "../../../foundation/config/mod.ts";
+import { Problem } from "../problem.ts";
 
 /** What a rename needs after it has deleted the old file. */
 export interface PendingRename {
@@ -13,10 +14,15 @@ export interface PendingRename {
   readonly wasPaused: boolean;
 }
 
-/** The renames of a flows directory. */
+/** The renames of a flows directory. @throws Problem if their file is unreadable or damaged */
 export function pendingRenames(directory: string): readonly PendingRename[] {
   const path = pendingRenamesPathOf(directory);
-  return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as PendingRename[]) : [];
+  if (!existsSync(path)) return [];
+  try {
+    return JSON.parse(readFileSync(path, "utf8")) as PendingRename[];
+  } catch {
+    throw new Problem("flow-unchanged", `${path} is unreadable or damaged; delete it, and check for paused flows`);
+  }
 }
 
 /** Returns false if a pending rename uses one of the two names. */
