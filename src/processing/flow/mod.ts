@@ -59,3 +59,4 @@ export { followFlowFiles } from "./definition/follow-flow-files.ts";
 export { schemaCopiesOf } from "./definition/schema-problem.ts";
 export { schemaCopiesFolder } from "../rules/mod.ts";
 export type { SilentKeys } from "./windows/silence-step.ts";
+export { heldFileOf } from "./definition/held-file.ts";

@@ -266,6 +266,15 @@ describe("moving an orphaned queue", () => {
   });
 });
 
+it("a rename with a backlog logs no orphaned queue", async () => {
+  await using site = new Site();
+  site.write("old", { paused: true });
+  await site.start();
+  await site.publish(1, 20);
+  await site.request("/flows/old/rename", "POST", { to: "new" }, "admin");
+  assert.match(await site.logged(/flow queue (is orphaned|move completed)/), /move completed/);
+});
+
 describe("an interrupted rename", () => {
   for (const signal of ["SIGKILL", "SIGTERM"] as const) {
     it(`is completed by the start after a ${signal}, and the flow writes every message`, async () => {

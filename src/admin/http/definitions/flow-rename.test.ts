@@ -119,3 +119,39 @@ it("a damaged record of renames is named in the refusal of a rename", async () =
   assert.match(await (await rename(api)).text(), /renames\.json is unreadable or damaged/);
   assert.deepEqual(await flowsOf(api), ["old false 0"]);
 });
+
+it("a rollback after a rename does not activate the temporary file", async () => {
+  const site = newSite();
+  await using api = await site.start();
+  await rename(api);
+  assert.match(await (await api.request("/flows/new/rollback", { method: "POST" })).text(), /no previous version/);
+  assert.equal(readFileSync(site.path("new.yaml"), "utf8"), text);
+});
+
+/** The state of the old name just before a rename moves its backlog. */
+async function stateBeforeMove(api: TestApi, action: () => unknown = () => {}): Promise<string | undefined> {
+  await api.request("/flows/old/pause", { method: "POST" });
+  await api.request("/messages", { method: "POST", body: { topic: "a", payload: "1", qos: 1 } });
+  let state: string | undefined;
+  at(api, "moveFlowQueue", async () => {
+    await action();
+    state = (await api.admin.broker.call("flows", null)).find(({ name }) => name === "old")?.state;
+  });
+  await rename(api);
+  return state;
+}
+
+it("a queue that waits for its rename is not listed as orphaned", async () => {
+  await using api = await newSite().start();
+  assert.equal(await stateBeforeMove(api), "moving");
+});
+
+it("the queue of a rename is orphaned if someone has edited the temporary file", async () => {
+  const site = newSite();
+  await using api = await site.start();
+  const edit = (): Promise<unknown> => {
+    writeFileSync(site.path("new.yaml"), "# Edited.\n", { flag: "a" });
+    return api.admin.broker.reload();
+  };
+  assert.equal(await stateBeforeMove(api, edit), "orphaned");
+});

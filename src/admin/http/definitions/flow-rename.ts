@@ -9,7 +9,7 @@ import { patchYaml, readYaml } from "../../../foundation/config/mod.ts";
 import type { ConfiguredFiles } from "../files/configured-files.ts";
 import { Problem } from "../problem.ts";
 import { type DefinitionFile, swapFile } from "./definition-file.ts";
-import { flowKind, policyOf } from "./definition-kinds.ts";
+import { flowKind, flowLayer, policyOf } from "./definition-kinds.ts";
 import { forgetRename, type PendingRename, pendingRenames, recordRename } from "./pending-renames.ts";
 
 /** Dependencies of a {@link FlowRename}. */
@@ -42,14 +42,11 @@ export class FlowRename {
   readonly #rename: PendingRename;
   readonly #dependencies: RenameDependencies;
   readonly #directory: string;
-  /** The new file until it has the queue. */
-  readonly #held: string;
 
   constructor(rename: PendingRename, dependencies: RenameDependencies) {
     this.#rename = rename;
     this.#dependencies = dependencies;
     this.#directory = policyOf(dependencies).directory;
-    this.#held = patchYaml(rename.text, { ...readYaml(rename.text).values, paused: true });
   }
 
   /**
@@ -94,7 +91,8 @@ export class FlowRename {
   async #takeRemainingSteps(): Promise<void> {
     const { flow, to, text } = this.#rename;
     const [old, target] = [await this.#fileOf(flow), await this.#fileOf(to)];
-    const [hasOld, isHeld] = [old.content !== null, target.text === this.#held];
+    const held = await this.#heldText();
+    const [hasOld, isHeld] = [old.content !== null, target.text === held];
     const isExpected = hasOld
       ? old.text === text && (isHeld || target.content === null)
       : isHeld || target.text === text;
@@ -107,12 +105,12 @@ export class FlowRename {
     }
     if (hasOld) {
       await this.#require(`${flow} cannot be paused`, () => this.#pause(flow));
-      if (!isHeld) await this.#swap(target, this.#held);
+      if (!isHeld) await this.#swap(target, held);
       // The new flow must queue messages before the old flow stops doing so.
       await this.#require(`${to} did not start`, async () => (await this.#stateOf(to)) === "paused");
       await this.#swap(old, null);
     }
-    if (hasOld || isHeld) await this.#handOver({ ...target, content: Buffer.from(this.#held) });
+    if (hasOld || isHeld) await this.#handOver({ ...target, content: Buffer.from(held) });
     forgetRename(this.#directory, this.#rename);
     // A flow is not listed while it restarts.
     await this.#until(async () => (await this.#stateOf(to)) !== undefined);
@@ -135,7 +133,7 @@ export class FlowRename {
     const [{ broker }, { flow, to }] = [this.#dependencies, this.#rename];
     const [old, target] = [await this.#fileOf(flow), await this.#fileOf(to)];
     if (old.content === null) return false;
-    if (target.text === this.#held) {
+    if (target.text === (await this.#heldText())) {
       await this.#swap(target, null);
       await this.#until(async () => (await broker.call("deleteFlowQueue", { flow: to }))?.ok !== false);
     }
@@ -143,6 +141,12 @@ export class FlowRename {
     if (this.#isStopping()) return false;
     forgetRename(this.#directory, this.#rename);
     return true;
+  }
+
+  /** The new file until it has the queue. */
+  async #heldText(): Promise<string> {
+    const { flow, text } = this.#rename;
+    return (await flowLayer()).heldFileOf(flow, patchYaml(text, { ...readYaml(text).values, paused: true }));
   }
 
   #isStopping(): boolean {

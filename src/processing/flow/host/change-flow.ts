@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import {
   type CheckedFile,
@@ -8,6 +8,7 @@ import {
   AkasaError,
 } from "../../../foundation/base/mod.ts";
 import { changeVersion, LiveGuest, type ReplaceableFile, type VersionedFiles } from "../../rules/mod.ts";
+import { renamedFlowOf } from "../definition/held-file.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { isStagedModel } from "../definition/flow-documents.ts";
 import { isFlowName, pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
@@ -52,6 +53,8 @@ export async function changeFlow(
   const { directory, name, definition, checkModel } = flow;
   if (change.step !== null) return changeVersion(filesOfStep(flow, change.step), change, write);
   const check = async (candidate: string): Promise<void> => {
+    if (change.action === "back" && renamedFlowOf(readFileSync(candidate, "utf8")) !== null)
+      throw new AkasaError("usage", `the flow ${name} has no previous version since it was renamed`);
     const draft = { ...readFlowFile(candidate, directory), name };
     checkModules(draft, change.draft ?? definition, directory);
     await checkModels(draft, directory, checkModel);

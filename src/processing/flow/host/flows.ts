@@ -22,6 +22,7 @@ import type { FlowTap } from "./flow-tap.ts";
 import type { FlowsDependencies } from "./flows-dependencies.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
+import { renamedFlowsIn } from "../definition/held-file.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
 import { followFlowFiles } from "../definition/follow-flow-files.ts";
 import { decodesSparkplug, deletedTenantMarker } from "../steps/decode-step.ts";
@@ -95,6 +96,8 @@ export class Flows {
   readonly #directory: string | null;
   /** The directory as it was last read. */
   #folder: FlowFolder;
+  /** The old names of the flows that are being renamed. */
+  #renamed: ReadonlySet<string> = new Set();
   #problems: ReadonlyMap<string, string> = new Map();
   #connections: FlowFolder["connections"] = new Map();
   /** Null forces the files to be read on the next poll. */
@@ -120,6 +123,7 @@ export class Flows {
     this.#inactive = new InactiveQueues({
       ...dependencies,
       ownerOf: (name) => this.#ownerOf(name),
+      isRenamed: (name) => this.#renamed.has(name),
       onMoved: ({ from, to }) => {
         for (const name of [from, to]) this.#lifecycle.beginNext(name);
       },
@@ -459,6 +463,7 @@ export class Flows {
     if (signature === this.#signature || this.#stopping) return;
     this.#signature = signature;
     this.#folder = readFlowFolder(this.#directory, this.#folder.flows);
+    this.#renamed = renamedFlowsIn(this.#directory, this.#folder.flows);
     this.reselect();
   }
 

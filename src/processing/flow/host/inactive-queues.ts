@@ -37,6 +37,8 @@ export interface Backlog {
 /** Dependencies of {@link InactiveQueues}. */
 export interface InactiveQueuesDependencies extends QueueMoveDependencies {
   readonly ownerOf: (name: string) => QueueOwner;
+  /** Returns true if a renamed flow is waiting for this queue. */
+  readonly isRenamed: (name: string) => boolean;
   /** Called when a move has released the queues of both flows. */
   readonly onMoved: (names: MoveNames) => void;
   /** Returns true if only a failed cluster node may have the flow's file. Default: never. */
@@ -46,6 +48,8 @@ export interface InactiveQueuesDependencies extends QueueMoveDependencies {
 
 /** What is known about an inactive flow, until it runs again. */
 interface Inactive {
+  /** When the queue was found to be inactive, in monotonic milliseconds. */
+  readonly since: number;
   almostFull: boolean;
   isLogged: boolean;
   wasSubscribed: boolean;
@@ -64,6 +68,9 @@ interface Inactive {
 
 /** How long a flow without a backlog keeps its positions and its windows with `length`, which a rename moves. */
 const spentMilliseconds = 60_000;
+
+/** How long a closed queue waits for a rename to move it. After that, the rename is stuck and the queue is orphaned. */
+const renameMilliseconds = 120_000;
 
 const noDelivery = { windowMessages: 1, windowBytes: 1, receive: (): void => {} };
 
@@ -218,6 +225,12 @@ export class InactiveQueues {
     };
   }
 
+  #awaitsRename(name: string): boolean {
+    const { isRenamed, clock } = this.#dependencies;
+    const now = clock.now();
+    return isRenamed(name) && now - (this.#inactive.get(name)?.since ?? now) < renameMilliseconds;
+  }
+
   #moveWith(name: string): QueueMove | undefined {
     return [...this.#moves].find(({ names }) => names.from === name || names.to === name);
   }
@@ -230,6 +243,7 @@ export class InactiveQueues {
 
   #inactiveOf(name: string): Inactive {
     const inactive = this.#inactive.get(name) ?? {
+      since: this.#dependencies.clock.now(),
       almostFull: false,
       isLogged: false,
       wasSubscribed: false,
@@ -264,6 +278,7 @@ export class InactiveQueues {
     else if (owner.kind === "none" && messages + deadLetters + streamLag > 0)
       [state, error] = ["orphaned", owner.reason];
     else return null;
+    if (state === "orphaned" && this.#awaitsRename(name)) [state, error] = ["moving", ""];
     const { oldest = null, almostFull = false } = this.#inactive.get(name) ?? {};
     const expired = session?.dropped[DropReason.expired] ?? 0;
     return {
@@ -314,7 +329,7 @@ export class InactiveQueues {
     const [streamLag, now] = [this.#lagOf(inactive), this.#dependencies.clock.now()];
     if ((session?.load ?? 0) + open + closed + streamLag === 0) inactive.spentAt ??= now;
     if (now - (inactive.spentAt ?? now) >= spentMilliseconds) this.#dropState(name);
-    if (inactive.isLogged) return;
+    if (inactive.isLogged || this.#awaitsRename(name)) return;
     inactive.isLogged = true;
     const counts = { ...this.countsOf(name), windows: open + closed, ...(streamLag > 0 && { streamLag }) };
     if (counts.messages + counts.deadLetters + counts.windows + streamLag > 0) {
