@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HistoryOptions, runHistory } from "./cluster/history.ts";
+import { isWillLate } from "./cluster/status-devices.ts";
 
 async function record(options: HistoryOptions) {
   const lines: string[] = [];
@@ -76,4 +77,16 @@ test("a node without a quorum does not confirm a session whose start is not comm
 
 test("a joining node whose watch is silent does not keep etcd full (seed 950402)", async () => {
   assert.ok((await runHistory({ seed: 950_402 })) > 0);
+});
+
+test("only a will that an evicted node sends may follow the status of a later connection", () => {
+  const online = { publisher: "online", isFromEvictedNode: false };
+  const will = { publisher: "offline", isFromEvictedNode: false };
+  const evictedWill = { ...will, isFromEvictedNode: true };
+  assert.equal(isWillLate([will, online]), false);
+  assert.equal(isWillLate([online, evictedWill]), false);
+  assert.equal(isWillLate([online, will]), true);
+  assert.equal(isWillLate([online, evictedWill, will]), true);
+  assert.equal(isWillLate([evictedWill, online, will]), true);
+  assert.equal(isWillLate([{ ...online, isFromEvictedNode: true }, will]), true);
 });

@@ -10,10 +10,14 @@ import { Lane, Life } from "../../fixtures/base/timeline.ts";
 /** Messages that a publisher has under way at most. */
 const window = 6;
 
+/** The PUBLISH packets that a node has sent after its eviction. */
+const sentAfterEviction = new WeakSet<PublishPacket>();
+
 /** A client's connection to a node: packets take their time, and those under way are lost with it. */
 export class SimulatedWire extends MemoryClient implements Wire {
   /** True until the node has closed it, or ended. */
   isHeld = true;
+  readonly #run: NodeRun;
   readonly #life: Life;
   readonly #toNode: Lane;
   readonly #toClient: Lane;
@@ -24,6 +28,7 @@ export class SimulatedWire extends MemoryClient implements Wire {
 
   constructor(run: NodeRun, peer: MemoryPeer, handler: PacketHandler, note: (text: string) => void) {
     super(peer);
+    this.#run = run;
     this.#life = run.life;
     this.#toNode = new Lane(run.life);
     this.#toClient = new Lane(new Life(run.life.timeline, 0));
@@ -41,6 +46,7 @@ export class SimulatedWire extends MemoryClient implements Wire {
   override onFrame(first: number, bytes: Buffer, start: number, end: number): boolean {
     super.onFrame(first, bytes, start, end);
     for (const packet of this.take()) {
+      if (packet.type === "publish" && this.#run.isEvicted) sentAfterEviction.add(packet);
       this.#isTakenOver ||= packet.type === "disconnect" && packet.reasonCode === ReasonCode.sessionTakenOver;
       this.#toClient.send(this.#life.timeline.delay(0.5), () => {
         if (this.#handler !== null) this.#note(`gets ${described(packet)}`);
@@ -143,6 +149,8 @@ export class Publisher extends PersistentClient {
 /** A message as it has come, with the publisher in front of the topic. */
 export interface Received extends NumberedMessage {
   readonly publisher: string;
+  /** True if the subscriber's node was already evicted when it sent the message. */
+  readonly isFromEvictedNode: boolean;
 }
 
 /** Subscribes to a filter, and notes what an application would be given. */
@@ -185,10 +193,13 @@ export class Subscriber extends PersistentClient {
     }
   }
 
-  #note({ topic, payload, qos, packetId }: PublishPacket): void {
+  #note(packet: PublishPacket): void {
+    const { topic, payload, qos, packetId } = packet;
     if (qos < 2 || !this.#held.has(packetId)) {
       const [publisher = "", number] = Buffer.from(payload).toString().split(" ");
-      this.received.push({ publisher, topic, number: Number(number), qos, how: ` at ${this.#now().toFixed(3)}` });
+      const how = ` at ${this.#now().toFixed(3)}`;
+      const isFromEvictedNode = sentAfterEviction.has(packet);
+      this.received.push({ publisher, topic, number: Number(number), qos, how, isFromEvictedNode });
     }
     if (qos === 2) this.#held.add(packetId);
     if (qos > 0) this.acknowledge(qos === 2 ? "pubrec" : "puback", packetId);

@@ -152,6 +152,11 @@ export class NodeRun {
     life.watch(this.#live());
   }
 
+  /** True if etcd does not list this incarnation. The node runs on until it learns of its eviction. */
+  get isEvicted(): boolean {
+    return this.#etcd.read().nodes.get(this.#node.index)?.run !== this.name;
+  }
+
   end(): void {
     this.life.end();
     for (const run of this.onEnd) run();

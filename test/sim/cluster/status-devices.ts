@@ -1,6 +1,6 @@
 // The check "a will never follows a message of a later connection", and the devices that put it to the test.
 import { type ConnectPacket, noProperties, type Packet } from "../../../src/foundation/protocol/mod.ts";
-import { SimulatedWire, type Subscriber } from "./clients.ts";
+import { type Received, SimulatedWire, type Subscriber } from "./clients.ts";
 import type { World } from "./faults.ts";
 
 /** Devices per history. */
@@ -12,6 +12,15 @@ interface Device {
   isOnline: boolean;
   /** The number of the device's two connections whose node has stopped. */
   nodesStopped: number;
+}
+
+/** Returns true if a subscriber has got a device's will after the status "online", against the guarantees. */
+export function isWillLate(statuses: readonly Pick<Received, "publisher" | "isFromEvictedNode">[]): boolean {
+  // guarantees.md: "Subscribers on an evicted node that still runs can get a will […] out of order."
+  const ordered = statuses.filter(({ publisher, isFromEvictedNode }) => publisher !== "offline" || !isFromEvictedNode);
+  // A set ignores the duplicates of QoS 1.
+  const [first, second] = new Set(ordered.map(({ publisher }) => publisher));
+  return first === "online" && second === "offline";
 }
 
 /** Each device connects with the retained will "offline", reconnects without a will, and retains "online". */
@@ -88,9 +97,8 @@ export class StatusDevices {
       // If both nodes have stopped, only the log knows of the reconnect, and it does not order deliveries.
       if (nodesStopped === 2) return faults;
       for (const { clientId, received } of subscribers) {
-        // A set ignores the duplicates of QoS 1.
-        const [first, second] = new Set(received.flatMap((each) => (each.topic === topic ? [each.publisher] : [])));
-        if (first === "online" && second === "offline") faults.push(`${clientId} got the will of ${topic} last`);
+        const statuses = received.filter((each) => each.topic === topic);
+        if (isWillLate(statuses)) faults.push(`${clientId} got the will of ${topic} last`);
       }
       return faults;
     });
