@@ -9,7 +9,7 @@ import { windowsClientIdOf } from "./stored-windows.ts";
 const steps = [{ time: { from: "payload", unit: "s" } }, { window: { seconds: 60 } }] as const;
 
 /** Closes two windows, removes the flow's file, and lets two days pass. */
-async function orphan(setup: WindowedFlow): Promise<InactiveQueues> {
+async function orphan(setup: WindowedFlow, { isRenamed = false } = {}): Promise<InactiveQueues> {
   const { shard, clock } = setup.broker;
   await setup.send([1, 61]);
   await setup.wait(70);
@@ -20,6 +20,7 @@ async function orphan(setup: WindowedFlow): Promise<InactiveQueues> {
     clock,
     wallTimeOf: Number,
     ownerOf: () => ({ kind: "none", reason: "no file" }),
+    isRenamed: () => isRenamed,
     onMoved() {},
     logger: silentLogger,
   });
@@ -53,4 +54,9 @@ it("deleting an orphaned queue deletes its closed windows", async () => {
   const queues = await orphan(setup);
   await queues.delete("pumps");
   assert.deepEqual([queues.read([]), setup.broker.shard.sessions.local.has(windowsClientIdOf("pumps"))], [[], false]);
+});
+
+it("the queue of a stuck rename is reported as orphaned", async () => {
+  await using setup = new WindowedFlow(steps);
+  assert.equal((await orphan(setup, { isRenamed: true })).read([])[0]?.state, "orphaned");
 });
