@@ -12,7 +12,7 @@ export {
   startLocalApi,
 } from "./admin.ts";
 export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";
-export { completeRenames } from "./definitions/flow-rename.ts";
+export { completeRenames, type RenameDependencies } from "./definitions/flow-rename.ts";
 export { apiReference } from "./document/api-reference.ts";
 export { listAccounts } from "./files/account-changes.ts";
 export type { ApiSchemas } from "./api-types.ts";

@@ -155,3 +155,12 @@ it("the queue of a rename is orphaned if someone has edited the temporary file",
   };
   assert.equal(await stateBeforeMove(api, edit), "orphaned");
 });
+
+it("a rename takes no further step after it has been taken over", async () => {
+  const site = newSite();
+  await using api = await site.start();
+  const record = site.path(".renames.json");
+  at(api, "setFlowPaused", () => writeFileSync(record, readFileSync(record, "utf8").replace('"claim":"', "$&other")));
+  assert.match(await (await rename(api)).text(), /another node has taken over/);
+  assert.deepEqual(site.files().toSorted(), [".renames.json", "old.yaml"]);
+});

@@ -2,6 +2,7 @@
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { Type } from "typebox";
 import { AkasaError } from "../../../foundation/base/mod.ts";
+import { literalSecretIn, secretAdvice } from "../../../server/broker/mod.ts";
 import { newName } from "../definitions/definition-body.ts";
 import { checkWritable, type DefinitionFile } from "../definitions/definition-file.ts";
 import { flowKind, flowLayer, policyOf } from "../definitions/definition-kinds.ts";
@@ -57,6 +58,9 @@ async function obstacleOf(files: RenameDependencies, flow: string, { text }: Def
   // The other nodes accept no new flow with a module.
   const refusal = files.broker.clusterFiles ? foreignFlowProblem(Buffer.from(text), null) : null;
   if (refusal !== null) return refusal;
+  // The record of the rename would copy the secret to etcd.
+  const secret = files.broker.clusterFiles ? literalSecretIn(Buffer.from(text)) : null;
+  if (secret !== null) return `${secret} looks like a secret: ${secretAdvice}`;
   try {
     return renameProblem(planFlow(policyOf(files).directory, flow, text));
   } catch (error) {
