@@ -3,7 +3,7 @@ import { mayWait } from "./drop-ledger.ts";
 import { jobMayPass } from "./exceptions.ts";
 import type { ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
-import { type Identified, nameOf } from "./trace.ts";
+import { type Identified, nameOf, overlaps, type Period } from "./trace.ts";
 import { assignmentOf } from "./waiting.ts";
 
 /** Compares the first deliveries of a session's jobs. */
@@ -16,6 +16,7 @@ export function* checkJobOrder(broker: ReferenceBroker): Generator<{ rule: strin
         (each) =>
           mustFollow(broker, each, late) &&
           wasEntitled(broker, session, each, late) &&
+          !resumesBeforeReturned(broker, session, each, late) &&
           !jobMayPass({ broker, session, early: each, late }),
       );
       seen.push(late);
@@ -40,6 +41,54 @@ function wasEntitled(broker: ReferenceBroker, session: Session, early: Identifie
   return session.subscriptions.some(
     ({ filter, certain }) => filter === late.group && certain.from < from && certain.to > to,
   );
+}
+
+/**
+ * An offline worker gives a job back if the job's group has a connected member (MQTT 5.0 section 4.8.2). The worker's
+ * next connection begins with the jobs that it has kept [MQTT-4.4.0-1], and may then get the older job again.
+ */
+function resumesBeforeReturned(
+  broker: ReferenceBroker,
+  session: Session,
+  early: Identified,
+  late: Identified,
+): boolean {
+  // The jobs of one group return together, except a QoS 2 job that may have been sent.
+  if (early.group === late.group && early.qos < 2) return false;
+  const routedAt = Math.max(broker.routingOf(early.message).from, broker.routingOf(late.message).from);
+  const wasQueued = mayBeQueued(broker, session, late);
+  return session.connections.some(({ end, leftAt }, index) => {
+    if (leftAt > early.at || broker.trace.settledAfter(leftAt) < routedAt) return false;
+    // Only a reset hides the first deliveries from the client.
+    const wasSent = end === "reset" && early.dup && late.qos === 1;
+    if (!wasSent && !wasQueued) return false;
+    const to = session.connections.slice(index + 1).find(({ acceptedAt }) => acceptedAt <= early.at)?.acceptedAt;
+    return to !== undefined && hasOtherConnected(broker, session, late.group, { from: leftAt, to });
+  });
+}
+
+/** A worker's queue holds bound jobs, and any job while a QoS 2 message waits for its commit. */
+function mayBeQueued(broker: ReferenceBroker, session: Session, job: Identified): boolean {
+  if (broker.hasAffinity) return true;
+  const wait = { from: broker.routingOf(job.message).from, to: job.at };
+  return (
+    broker.trace.setup.durable &&
+    broker.copies.some((copy) => copy.session === session && copy.qosMax === 2 && overlaps(copy.routing, wait))
+  );
+}
+
+/** Returns true if another member of the group may have been connected at some time of the period. */
+function hasOtherConnected(broker: ReferenceBroker, session: Session, group: string | null, period: Period): boolean {
+  return broker
+    .membersOf(group)
+    .some(
+      ({ session: other, possible }) =>
+        other !== session &&
+        overlaps(possible, period) &&
+        other.connections.some(({ openedAt, leftAt }) =>
+          overlaps({ from: openedAt, to: broker.trace.settledAfter(leftAt) }, period),
+        ),
+    );
 }
 
 /** Jobs that compete for the client's window are served oldest first, regardless of their publisher. */

@@ -99,3 +99,93 @@ notices("while the store is full", {}, subscriber("a", pool), { do: "store", sta
 notices("while commits fail", {}, subscriber("a", pool), failing, jobs);
 
 notices("that are no wills, while commits fail between shards", { shards: 2 }, subscriber("a", pool), failing, jobs);
+
+const reset: Step = { do: "reset", client: "a" };
+const hiddenJobs = [publish("job/0"), publish("job/1"), reset, settle, connect("a")];
+
+/** The member `b` stays connected, and has no room for another job. */
+function busyMember(filter: string): Step[] {
+  return [...subscriber("b", filter, slow), publish("job/0"), settle];
+}
+
+for (const [name, steps] of Object.entries({
+  "of another group": [...busyMember(first), ...inBothGroups, ...hiddenJobs],
+  "at QoS 2": [
+    ...busyMember(pool),
+    connect("a"),
+    { do: "subscribe", client: "a", filter: pool, qos: 2 },
+    settle,
+    publish("job/0"),
+    publish("job/1", { qos: 2 }),
+    reset,
+    settle,
+    connect("a"),
+  ] satisfies Step[],
+})) {
+  test(`a worker resumes a job ${name} before an older job that it gave back after a reset`, async () => {
+    const setup = { shards: 1, durable: false, settings: {}, schedule: 1 };
+    const trace = await runHistory({ setup, steps: [connect("p"), settle, ...steps] });
+    const received = trace.deliveries.filter(({ connection }) => connection.options.client === "a");
+    assert.deepEqual(
+      received.map(({ topic, dup }) => ({ topic, dup })),
+      [
+        { topic: "job/1", dup: true },
+        { topic: "job/0", dup: false },
+      ],
+    );
+    assert.deepEqual(violationsOf(trace), []);
+  });
+}
+
+notices("that a worker resumes after a reset", {}, inBothGroups, hiddenJobs);
+
+notices(
+  "that a worker resumes beside an offline member",
+  {},
+  subscriber("b", first),
+  leave("b"),
+  inBothGroups,
+  hiddenJobs,
+);
+
+notices("that a worker resumes beside a member of another group", {}, busyMember(pool), inBothGroups, hiddenJobs);
+
+notices("that a worker gave back together after a reset", {}, busyMember(pool), subscriber("a", pool), hiddenJobs);
+
+test("a job that overflows the only connected member's queue does not return to it out of order", async () => {
+  const settings = {
+    shared_subscription_mode: "HashClientId",
+    max_in_mem_pending_messages: 4,
+    max_in_db_pending_messages: 6,
+    when_queue_full: "drop_oldest",
+    queue_qos0_messages: true,
+  } as const;
+  const steps = [
+    [connect("p"), ...subscriber("b", first), ...leave("b")],
+    [...subscriber("a", first, { receiveMaximum: 5 }), subscribe("a", second), subscribe("a", "t/0"), settle],
+    [...repeat(4, publish("t/0")), publish("job/1"), publish("job/0"), publish("job/0", { qos: 0 })],
+    [publish("t/0", { qos: 0 }), publish("job/1"), publish("t/0"), publish("job/0", { qos: 0 })],
+  ].flat();
+  const trace = await runHistory({ setup: { shards: 1, durable: false, settings, schedule: 1 }, steps });
+  assert.deepEqual(violationsOf(trace), []);
+  const isDropped = trace.drops.some(({ client, message }) => client === "a" && message?.qos === 0);
+  assert.ok(isDropped, trace.log.join("; "));
+});
+
+test("a worker resumes a queued job before an older job that it gave back at a disconnect", async () => {
+  const steps = [
+    [connect("p"), ...busyMember(first), connect("a"), subscribe("a", second)],
+    [{ do: "subscribe", client: "a", filter: first, qos: 2 } as const, settle],
+    [publish("job/0", { qos: 2 }), publish("job/1"), { do: "close", client: "a" } as const, settle, connect("a")],
+  ].flat();
+  let isReordered = false;
+  for (let schedule = 1; schedule <= 50 && !isReordered; schedule++) {
+    const trace = await runHistory({ setup: { shards: 1, durable: true, settings: {}, schedule }, steps });
+    assert.deepEqual(violationsOf(trace), []);
+    const topics = trace.deliveries
+      .filter(({ connection }) => connection.options.client === "a")
+      .map(({ topic }) => topic);
+    isReordered = topics.join() === "job/1,job/0";
+  }
+  assert.ok(isReordered, "no schedule lets the disconnect precede the commit");
+});

@@ -132,9 +132,13 @@ export class SharedGroup extends GroupName {
     return room;
   }
 
-  /** Like {@link choose}, but ignores the strategy and does not change its state. */
-  find(message: SharedMessage, worst: Readiness): Subscription | null {
+  /**
+   * Like {@link choose}, but ignores the strategy and does not change its state.
+   * @param exceptClientId the client whose membership does not count
+   */
+  find(message: SharedMessage, worst: Readiness, exceptClientId?: string): Subscription | null {
     for (const member of this.#online) {
+      if (member.subscriber.clientId === exceptClientId) continue;
       if (mayReceive(member, message) && readinessOf(member, message) <= worst) return member;
     }
     return null;

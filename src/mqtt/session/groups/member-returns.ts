@@ -96,7 +96,7 @@ export class MemberReturns {
       cause === "unable"
         ? group.size + (group.crossShard?.remoteCount ?? 0) > 1
         : group.crossShard?.hasOnlineOnOtherShards === true ||
-          (group.size > 1 && group.find(publication, Readiness.busy) !== null);
+          (group.size > 1 && group.find(publication, Readiness.busy, session.clientId) !== null);
     if (!hasOther) return false;
     session.durable?.log.requireWrite();
     // An overflow can go on indefinitely, so it is subject to the backlog's limits.
