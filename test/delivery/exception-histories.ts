@@ -29,7 +29,6 @@ const failing: Step = { do: "store", state: "failing" };
 const full: Step[] = [{ do: "store", state: "full" }, wait];
 const absent = [...subscriber("a", "t/+"), ...leave("a")];
 const qos0 = publish("t/0", { qos: 0 });
-const will = { topic: "t/1", qos: 1 };
 const newest = { newest_value_only: ["newest/#"] };
 const queuesQos0 = { queue_qos0_messages: true };
 
@@ -51,13 +50,6 @@ export const historyOf: Record<Exception, History> = {
     {},
     [...absent, publish("t/0", { size: "large" }), publish("t/0"), settle],
     [connect("a", { smallPackets: true }), ...crashAfter("a < m1")],
-  ),
-  willsOfOneCrash: history(
-    { shards: 3 },
-    // The second crash hits shard 1.
-    [{ do: "crashShard" }, ...subscriber("a", "t/+", { shard: 0 }), connect("b", { will })],
-    [connect("b", { shard: 2, will: { topic: "t/0", qos: 1 } }), { do: "crashShard" }],
-    connect("b", { shard: 0, cleanStart: true }),
   ),
   replayListsNewValue: history(
     {},

@@ -26,7 +26,6 @@ export const guaranteeOf = {
   passesFullQueue: "At a queue's limit in bytes",
   passesInbox: "Between shards, so do wills",
   passesUndoneDrop: "A dropped or replaced message can return after newer messages",
-  willsOfOneCrash: "if a shard crashes just after the reconnect",
   replayListsNewValue: "If a topic changes during a retained replay",
   replayListsUncommitted: "A new subscriber can get another shard's uncommitted retained value",
   newestTakesPlace: "A `newest_value_only` value takes the place of the queued value",
@@ -79,7 +78,6 @@ const ofOrder: PassingExceptions = [
   ["passesFullQueue", passesFullQueue],
   ["passesInbox", passesInbox],
   ["passesUndoneDrop", passesUndoneDrop],
-  ["willsOfOneCrash", areWillsOfOneCrash],
   ["replayListsNewValue", replayListsNewValue],
   ["replayListsUncommitted", replayListsUncommitted],
   ["newestTakesPlace", newestTakesPlace],
@@ -173,17 +171,6 @@ function passesUndoneDrop({ broker: { trace }, session, late }: Passing): boolea
       message === late.message &&
       trace.had(["crash"], at, Math.min(late.at, trace.settledAfter(at))),
   );
-}
-
-/** A crash leaves both wills unpublished in the store, where each shard restores its own. */
-function areWillsOfOneCrash({
-  broker: { trace },
-  early: { message: early },
-  late: { message: late },
-}: Passing): boolean {
-  if (trace.shardsMax === 1 || !early.isWill || !late.isWill) return false;
-  const { leftAt } = late.connection;
-  return trace.had(["crash"], Math.max(leftAt, early.connection.openedAt), trace.settledAfter(leftAt));
 }
 
 /** A topic that changes during a replay is listed with its new value. The live copy follows in its place. */

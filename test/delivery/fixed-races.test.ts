@@ -47,6 +47,26 @@ test("a Clean Start that a later connection supersedes is not accepted without i
   ]);
 });
 
+test("a superseded connection is not told of a session that does not exist", async () => {
+  await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 868012438, broadcastAbove: 1 }, [
+    connect("p", { shard: 1 }),
+    { do: "crashShard" },
+    connect("p", { shard: 0 }),
+  ]);
+});
+
+test("the will of a superseded connection does not pass the will that a crashed shard has stored", async () => {
+  await checkSchedules({ shards: 3, durable: true, settings: {} }, [
+    // The second crash hits shard 1.
+    { do: "crashShard" },
+    ...subscriber("a", "t/+", { shard: 0 }),
+    connect("b", { shard: 1, will: { topic: "t/1", qos: 1 } }),
+    connect("b", { shard: 2, will: { topic: "t/0", qos: 1 } }),
+    { do: "crashShard" },
+    connect("b", { shard: 0, cleanStart: true }),
+  ]);
+});
+
 test("QoS 0 does not pass a message that waits for a replay while the window has room", async () => {
   await checkSchedules({ shards: 2, durable: true, settings: {} }, [
     connect("p"),

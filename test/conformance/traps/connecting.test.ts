@@ -8,11 +8,13 @@ import {
   property,
   RawClient,
   settle,
+  shardsUnderTest,
   startTestBroker,
   type TestBroker,
   trap,
   type Version,
 } from "../../kit/mod.ts";
+import { nodesUnderTest } from "../../kit/nodes-under-test.ts";
 import { userFile } from "../v5.0/user-file.ts";
 
 // Traps of connecting and of sessions, for all versions that they concern; wills are in connecting-will.test.ts.
@@ -175,11 +177,19 @@ for (const version of versions) {
       const will = { topic: "race/will", payload: `${round}` };
       const hello = packets.connect({ version, ...persistent(version, "racer"), will });
       for (const racer of racers) racer.send(hello);
-      for (const racer of racers) assert.equal((await racer.next("connack")).reasonCode, 0);
-      const loser = await Promise.any(racers.map(async (racer) => (await racer.expectClosed(), racer)));
+      const [loser, last] = await Promise.any(
+        racers.map(async (racer) => [racer, await racer.expectClosed()] as const),
+      );
       const winner = racers.find((racer) => racer !== loser);
       assert.ok(winner !== undefined);
-      assert.equal((await watcher.receive()).payload.toString(), `${round}`);
+      assert.equal((await winner.next("connack")).reasonCode, 0);
+      // A shard that has lost the race cannot know Session Present, so it accepts neither the client nor its will.
+      const mayRefuse = shardsUnderTest() > 1 || nodesUnderTest().length > 1;
+      if (last.length > 0 || !mayRefuse) {
+        assert.partialDeepStrictEqual(last[0], { type: "connack", reasonCode: 0 });
+        if (round > 0 && version > 3) assert.partialDeepStrictEqual(last[0], { sessionPresent: true });
+        assert.equal((await watcher.receive()).payload.toString(), `${round}`);
+      }
       loser.close();
       await settle(broker);
       await winner.subscribe("race/a", { qos: 1 });

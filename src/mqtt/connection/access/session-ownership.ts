@@ -74,13 +74,13 @@ export class SessionEntitlement {
   /** @throws ConnectRefused if the session is on this shard, and its user keeps it */
   *checkHere(): PacketSteps {
     // The session can get another user during a lookup.
-    for (let owner = this.otherOwnerHere(); owner !== null; owner = this.otherOwnerHere()) {
+    for (let owner = this.#otherOwnerHere(); owner !== null; owner = this.#otherOwnerHere()) {
       yield* this.#takeFrom(owner, lastConnectionHere(this.#connection, this.#clientId));
     }
   }
 
   /** The user of the session on this shard, unless the client may take the session. */
-  otherOwnerHere(): string | null {
+  #otherOwnerHere(): string | null {
     if (this.userName === undefined) return null;
     const owner = this.#connection.context.dependencies.sessions.userOf(this.#clientId);
     return owner === this.userName || owner === this.#connection.identity.userName ? null : owner;

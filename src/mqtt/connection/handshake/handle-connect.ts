@@ -74,24 +74,15 @@ import {
 import { InheritedMessages } from "../access/inherited-messages.ts";
 import { ProvisionalResume } from "./provisional-resume.ts";
 
-/** The result of a session claim. */
-interface Claimed {
-  /** True if the session stays on another shard because the client has since connected there. */
-  readonly isOnOtherShard: boolean;
+/** How a session is opened. */
+interface Opening {
   /** See `Session.claimedAt`. */
   readonly claimedAt: number;
-}
-
-/** How a session is opened. */
-interface Opening extends Claimed {
   /** Also true if the client may not resume its session. */
   readonly cleanStart: boolean;
   /** The subscriptions that make the resumption provisional. */
   readonly denied: readonly DeniedFilter[];
 }
-
-/** The result with a single shard. */
-const noClaim: Claimed = { isOnOtherShard: false, claimedAt: 0 };
 
 /** Handles CONNECT (MQTT 5.0 section 3.1), up to and including CONNACK. */
 export function handleConnect(connection: Connection, first: number, bytes: Buffer, start: number, end: number): void {
@@ -209,12 +200,7 @@ function* admit(
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
   const claimStart = connection.context.turn.now;
-  const { isOnOtherShard, claimedAt, cleanStart, denied } = yield* claimAndCheck(
-    connection,
-    keyed,
-    wanted,
-    entitlement,
-  );
+  const { claimedAt, cleanStart, denied } = yield* claimAndCheck(connection, keyed, wanted, entitlement);
   if (isOvertaken(connection, keyed.clientId)) refuseSuperseded();
   if (onlyDeletes) checkStore(connection, keyed);
   // The tenant may have been suspended during the claim.
@@ -228,10 +214,7 @@ function* admit(
 
   // 7. Open the session and send CONNACK.
   entitlement.admitted();
-  // A connection that is taken over immediately must still see Session Present.
-  const sessionPresent = isOnOtherShard && !keyed.cleanStart;
-  openSession(connection, packet, { ...keyed, claimedAt, cleanStart, denied }, { ...connack, sessionPresent });
-  if (isOnOtherShard) closeSuperseded(connection);
+  openSession(connection, packet, { ...keyed, claimedAt, cleanStart, denied }, connack);
 }
 
 function checkWill(connection: Connection, { clientId, will }: ConnectParameters): void {
@@ -309,27 +292,26 @@ function* claimAndCheck(
 ): PacketSteps<Opening> {
   const { claims, hooks } = connection.context.dependencies;
   const isAssigned = packet.clientId === "";
-  let claimed =
-    claims === null ? noClaim : yield* claimSession(connection, claims, { ...terms, isAssigned }, entitlement);
-  if (terms.cleanStart) return { ...claimed, cleanStart: true, denied: nothingDenied };
+  let claimedAt = claims === null ? 0 : yield* claimSession(connection, claims, { ...terms, isAssigned }, entitlement);
+  if (terms.cleanStart) return { claimedAt, cleanStart: true, denied: nothingDenied };
   const denied = yield* checkResume(connection, terms.clientId, function* () {
     yield* entitlement.checkHere();
-    if (claims !== null) claimed = yield* claimSession(connection, claims, { ...terms, isAssigned }, entitlement);
+    if (claims !== null) claimedAt = yield* claimSession(connection, claims, { ...terms, isAssigned }, entitlement);
   });
   return {
-    ...claimed,
+    claimedAt,
     cleanStart: denied.some(({ withdrawal }) => withdrawal === undefined) && hooks.afterConnect === null,
     denied,
   };
 }
 
-/** Moves the client's session to this shard. */
+/** Moves the client's session to this shard, and returns the claim's timestamp. */
 function* claimSession(
   connection: Connection,
   claims: SessionClaims,
   { clientId, cleanStart, expirySeconds, isAssigned }: ConnectParameters & { readonly isAssigned: boolean },
   entitlement: SessionEntitlement,
-): PacketSteps<Claimed> {
+): PacketSteps<number> {
   const client = { clientId, cleanStart, isPersistent: expirySeconds > 0, isAssigned };
   const claim = (arrivedAt?: number): PacketSteps<[ClaimOutcome, number | undefined]> =>
     awaitResult((resume) =>
@@ -344,20 +326,12 @@ function* claimSession(
     [outcome, claimedAt = 0] = yield* claim();
   }
   if (outcome === "foreign") entitlement.refuse();
-  // A superseded claim has neither learned whose session it is, nor ended it for a Clean Start. The will of a CONNECT
-  // that has waited is out of date.
-  const mayBeForeign = typeof entitlement.userName === "string" || entitlement.otherOwnerHere() !== null;
-  const isStrict = connection.context.settings.checksSessionUser === true;
-  const mayBeAccepted = !isStrict && !mayBeForeign && !cleanStart && arrivedAt === undefined;
-  if (outcome === "superseded" && !mayBeAccepted) refuseSuperseded();
+  // A CONNACK would have to guess Session Present: the claim has not learned whether a session exists, or whose it is.
+  if (outcome === "superseded") refuseSuperseded();
   if (outcome === "unavailable") {
     throw new ConnectRefused(ReasonCode.serverUnavailable, "the session is temporarily unavailable");
   }
-  // [MQTT-3.1.4-3] The client has since connected to another shard, so this older connection is accepted and then taken
-  // over. Its will is published, and the session stays where it is. If the session has already arrived here, the other
-  // shard will claim it, so it must not be ended.
-  const { sessions } = connection.context.dependencies;
-  return { isOnOtherShard: outcome === "superseded" && sessions.get(clientId) === null, claimedAt };
+  return claimedAt;
 }
 
 function refuseSuperseded(): never {
@@ -406,7 +380,7 @@ function openSession(
   connection.isBridge = packet.bridge;
   if (connectionOrder.join(connection)) limiterOf(connection);
   const isIntact = present && !takeSubscriptionLoss(session);
-  const accepted = { ...connack, sessionPresent: isIntact || connack.sessionPresent };
+  const accepted = { ...connack, sessionPresent: isIntact };
   // A session whose start is not in the replicated log may still lose to a session on another node.
   const isReturning = present && (journal.isReplicated !== true || journal.isSafe(session.durable?.begunAt ?? 0));
   if (present && connection.inherited !== null) sessions.groups.returns.resumeWithdrawals(session);
@@ -452,13 +426,4 @@ function logConnected(connection: Connection, sessionPresent: boolean): void {
     version: connection.version,
     sessionPresent,
   }));
-}
-
-/** Closes a connection whose client has since connected to another shard. */
-function closeSuperseded(connection: Connection): void {
-  const { session } = connection;
-  if (session === null) return;
-  // A delayed will is not published, because the client has already reconnected.
-  if (session.will !== null && session.will.delaySeconds > 0) session.will = null;
-  connection.context.dependencies.sessions.surrender(session.clientId, true);
 }
