@@ -29,6 +29,7 @@ const failing: Step = { do: "store", state: "failing" };
 const full: Step[] = [{ do: "store", state: "full" }, wait];
 const absent = [...subscriber("a", "t/+"), ...leave("a")];
 const qos0 = publish("t/0", { qos: 0 });
+const will = { topic: "t/1", qos: 1 };
 const newest = { newest_value_only: ["newest/#"] };
 const queuesQos0 = { queue_qos0_messages: true };
 
