@@ -44,6 +44,8 @@ export interface SavedMessage extends Readonly<Omit<StoredName, "handle">> {
 export interface StoredPart extends Readonly<Pick<DurableQueue, Cursor | "session" | "expirySeconds" | "hasWill">> {
   /** Present only on the saving shard: true if deletions from the queue may be uncommitted. */
   readonly isUnsettled?: boolean;
+  /** Present only on the saving shard. After a cancelled handoff, the session's creation may still be uncommitted. */
+  readonly begunAt?: number;
 }
 
 type Cursor = "lastSequence" | "loadedTo" | "sentTo" | "unsureCount" | "unsureTo" | "messages" | "bytes";

@@ -74,3 +74,22 @@ test("a cancelled handoff does not lose a message that the session shares with a
   assert.deepEqual((await cluster.persistent(0, "bystander")).words(), ["connack present", "shared qos2 #1"]);
   assert.deepEqual(resent, ["connack present", "pubrel #1"]);
 });
+
+test("after a cancelled handoff, the CONNACK of a new session still waits for the session's commit", async () => {
+  using folder = testFolder();
+  await using cluster = await DurableCluster.start({ folder: folder.path, shards: 3, seed: 5 });
+  const last = cluster.stream(0);
+  {
+    using _ = stall(cluster);
+    await connect(cluster, 0);
+    await connect(cluster, 1);
+    cluster.crash(1);
+    last.connect("c", persistent);
+    for (let pass = 0; pass < 50; pass++) await cluster.pass();
+    assert.deepEqual(last.words(), []);
+  }
+  await cluster.replace();
+  while (cluster.journals[0]?.committed !== cluster.journals[0]?.pending) await cluster.pass();
+  await cluster.pass();
+  assert.deepEqual(last.words(), ["connack present"]);
+});
