@@ -263,7 +263,8 @@ export class NodeRun {
     const follow = async (): Promise<void> => {
       this.retention.replica = writer;
       // After a loss, the pause never ends, because this life is over.
-      await writer.follow((reason) => this.#gone(reason)).catch(() => pause(this.life, 0));
+      const caughtUp = writer.follow((reason) => this.#gone(reason)).catch(() => pause(this.life, 0));
+      await repeatDuring(this.life, caughtUp, async () => this.#log.checkProgress(await this.#log.end()));
     };
     await this.#meetAll(Infinity);
     const state = await this.#read();
