@@ -130,7 +130,7 @@ for (const [session, before, after] of sessions) {
   }
 }
 
-test("a message of an earlier connection does not discard the will of a connection that loses a race", async () => {
+test("a connection that loses a race is not accepted, and its will does not replace the winner's status", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);
   const earlier = reconnect(cluster, 1, persistent);
@@ -138,13 +138,14 @@ test("a message of an earlier connection does not discard the will of a connecti
   earlier.peer.destroy();
   const [watcher] = await watch(cluster, [2]);
   link(cluster, "hold", 0, [1]);
-  connect(cluster, 0, { ...persistent, will: willOf(0) });
+  const loser = connect(cluster, 0, { ...persistent, will: willOf(0) });
   await elapse(cluster, 100);
-  connect(cluster, 1, persistent);
+  const winner = connect(cluster, 1, persistent);
   await elapse(cluster, 0);
   link(cluster, "release", 0, [1]);
   await elapse(cluster, 500);
-  assert.deepEqual(payloads(watcher ?? assert.fail()), ["online", "offline"]);
+  assert.deepEqual([loser.words(), winner.words()], [[], ["connack present"]]);
+  assert.deepEqual(payloads(watcher ?? assert.fail()), ["online"]);
 });
 
 test("a will that deletes the retained message does not delete the new status", async () => {
