@@ -154,3 +154,20 @@ test("explain allows the session of a user who was removed from the listener of 
   await site.broker.reload();
   assert.deepEqual(await outcomes(site, "bob"), accepted);
 });
+
+test("a passed-through name on another listener cannot take the session of a connected user", async () => {
+  const authenticators = [
+    { name: "own", password_file: { file: newFile("passwords", passwords("ann")) } },
+    { name: "other", password_file: { file: newFile("passwords", passwords("bob")) } },
+  ];
+  const mqtt = authenticators.map(({ name }) => ({ addr: "127.0.0.1:0", name, authenticators: [name] }));
+  const hooks = [newFile("hooks.mjs", `export const hooks = { authenticate: ${passesNames} };`)];
+  await using site = await startTestAdmin(
+    { auth: { enable: true }, authenticators, hooks },
+    { moreListeners: { mqtt } },
+  );
+  const owner = await RawClient.connected(site, 4, { clientId, cleanStart: false, ...loginOf("ann") });
+  await owner.subscribe("readings", { qos: 1 });
+  const other = await RawClient.open({ ...site, port: site.broker.listeners[1]?.port ?? 0 }, 5);
+  assert.equal(await other.tryConnect({ clientId, cleanStart: false, ...loginOf("t1") }), refused.connack);
+});

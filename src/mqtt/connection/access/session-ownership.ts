@@ -2,10 +2,11 @@
 import { FaultLogger, shellWord } from "../../../foundation/base/mod.ts";
 import { localName, ReasonCode, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { decodeLastConnection, type LastConnection, lostUser } from "../../../storage/store/mod.ts";
-import type { RemovedUserCheck } from "../../session/mod.ts";
+import type { ClientWriter, RemovedUserCheck } from "../../session/mod.ts";
 import { ConnectRefused } from "../close.ts";
 import { shown } from "../client-problems.ts";
 import type { Connection } from "../connection.ts";
+import { describeConnection } from "../connection-record.ts";
 import { type PacketSteps, resultOf } from "../input/packet-steps.ts";
 
 /** What a shard can find out about the user of a session. */
@@ -35,11 +36,17 @@ function isPassedThrough({ context, identity }: Applicant): boolean {
   return identity.credential?.isNamePassedThrough === true;
 }
 
-/** The result is the unknown connection while the session is online. */
+/** Returns the current connection of an online session, as {@link OwnerLookups.lastConnectionOf} does. */
 function lastConnectionHere({ context }: Applicant, clientId: string): LastConnection {
   const { sessions } = context.dependencies;
   const session = sessions.get(clientId) ?? sessions.awaited.get(clientId);
-  return decodeLastConnection(session?.writer === null ? session.lastConnection : "");
+  const writer = session?.writer ?? null;
+  return isConnection(writer) ? describeConnection(writer) : decodeLastConnection(session?.lastConnection ?? "");
+}
+
+/** `instanceof` would make an import cycle. */
+function isConnection(writer: ClientWriter | null): writer is Connection {
+  return writer?.identity !== undefined;
 }
 
 function mayTakeFrom(
