@@ -177,3 +177,16 @@ scenario("a corrected command that arrives after the count stays", async () => {
   await withdraw(site, `clientId=valve&before=${at}`);
   assert.deepEqual(await topicsOf(await wake(site, "valve")), ["command/corrected"]);
 });
+
+scenario("a `before` that cannot be read deletes nothing", async () => {
+  await using site = new ProblemSite();
+  await site.start();
+  await sleep(site, "valve");
+  await send(site, "command/kept", "end");
+  // Both pass the schema's `date-time` format.
+  for (const before of ["2020-01-01T00:00:00-05", "2016-12-31T23:59:60Z"]) {
+    const response = await site.request("DELETE", `/queued-messages?clientId=valve&before=${before}`);
+    assert.equal(response.status, 400, await response.text());
+  }
+  assert.deepEqual(await topicsOf(await wake(site, "valve")), ["command/kept"]);
+});
