@@ -22,6 +22,11 @@ export function isLengthStep(name: string): boolean {
   return identity.length === idCharacters && identity !== rejectedResultsName;
 }
 
+/** True for the name of the keys of any `silence` step, which ends with the digest of its `key`. */
+export function isSilenceStep(name: string): boolean {
+  return name.startsWith("silence ") && name.replaceAll("+", "").length === "silence ".length + idCharacters;
+}
+
 /** `add` is ignored unless the log still has the window's `set`. */
 export type WindowEntry =
   | readonly [

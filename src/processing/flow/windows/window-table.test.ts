@@ -95,12 +95,17 @@ it("a deleted tenant loses only its own windows", () => {
   );
 });
 
-it("an edit that empties the windows is logged once", () => {
-  const first = open({});
-  first.enter("x", 1);
-  const edited = open({}, first.commit(), "b");
-  assert.match(edited.warnings.join(), /windows emptied/);
-  assert.deepEqual(open({}, edited.commit(), "b").warnings, []);
+it("an edit that removes a silence step logs the number of its keys once, without the records of any step", () => {
+  const names = ["silence AAAAAAAA", "silence AAAAAAAA+", "silence clock", "AAAAAAAA ids", "keys", "rows", "zones"];
+  const log = [JSON.stringify(names.map((name) => ["set", name, '"x"', 0, 1, [], []]))];
+  const restart = (): unknown[] => {
+    const warnings: unknown[] = [];
+    const table = new WindowTable({ ...silentLogger, warn: (_, fields) => void warnings.push(fields) });
+    table.restore(log);
+    log.push(...table.takeChanges().appended);
+    return warnings;
+  };
+  assert.deepEqual([restart(), restart()], [[{ windows: 2 }], []]);
 });
 
 it("the size that evictions report is enough for the full windows of the fleet", () => {

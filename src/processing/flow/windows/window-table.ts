@@ -6,7 +6,7 @@ import type { AbandonedWindow } from "./closed-window.ts";
 import { KeyEstimate } from "./key-estimate.ts";
 import { digestsIn, idCharacters, storedIds } from "./recent-ids.ts";
 import { bytesOf, type WindowContent } from "./window-content.ts";
-import { entriesOf, type WindowEntry as Entry } from "./window-log.ts";
+import { entriesOf, isSilenceStep, type WindowEntry as Entry } from "./window-log.ts";
 
 /** The limits of the windows of one step. */
 export interface WindowLimits {
@@ -194,9 +194,11 @@ export class WindowTable {
       }
     }
     this.#deleted = [...obsolete.values()];
-    if (obsolete.size > 0)
+    // `RemovedWindows` takes the windows of `window` steps, so all other entries are records about readings.
+    const watchedKeys = this.#deleted.filter(([, name]) => isSilenceStep(name)).length;
+    if (watchedKeys > 0)
       this.#logger.warn("flow windows emptied: an edit has removed their step, or changed its key or value", {
-        windows: obsolete.size,
+        windows: watchedKeys,
       });
     for (const step of this.#steps.values()) {
       for (const { name, windows } of moved.values()) if (name === step.name) this.#merge(step, windows.values());
