@@ -98,4 +98,4 @@ export { joinLosses, type Loss, type LossCause, type LossListener, lossProblems 
 export { accessLossOf } from "./delivery/refused-subscriptions.ts";
 export type { ReplayPosition } from "./lifecycle/replay-position.ts";
 export { RestoreRoom } from "./lifecycle/restore-room.ts";
-export { originsOf } from "./subscription-origins.ts";
+export { isMadeByBroker, originsOf } from "./subscription-origins.ts";

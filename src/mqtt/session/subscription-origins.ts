@@ -1,6 +1,7 @@
 // A client needs no right to the subscriptions that `afterConnect` hooks have made for its login. Their filters are
 // part of the session's last connection, which the store, handoffs and exports carry. A release that does not know
 // them omits them when the client connects, so a record without them means that the origins are unknown.
+import { type FilterTarget, filterText } from "../../foundation/protocol/mod.ts";
 import { decodeLastConnection, type SubscriptionOrigin } from "../../storage/store/mod.ts";
 import { localFilterOf, type Subscription } from "../router/mod.ts";
 
@@ -25,4 +26,12 @@ export function originsOf({ writer, lastConnection, subscriptions, context }: Wi
   // Without such a hook, no subscription is made for a login.
   if (context.hooks.afterConnect === null) return none;
   return new Map(Array.from(subscriptions, (subscription) => [localFilterOf(subscription), "unknown"]));
+}
+
+/** True if an operator, a program or an `afterConnect` hook has made the subscription, and not its client. */
+export function isMadeByBroker(
+  { target, isAssigned }: { readonly target: FilterTarget; readonly isAssigned: boolean },
+  origins: SubscriptionOrigins,
+): boolean {
+  return isAssigned || origins.get(filterText(target)) === "login";
 }

@@ -1,8 +1,8 @@
 // Finds the subscriptions that other access rules would cut off, before these rules are saved.
 import { destinationFilters } from "../../foundation/config/mod.ts";
-import { filterText, localName, tenantOf, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
+import { localName, tenantOf, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
 import { clientStatusOf } from "../../mqtt/connection/mod.ts";
-import { isReservation, originsOf, type Session } from "../../mqtt/session/mod.ts";
+import { isMadeByBroker, isReservation, originsOf, type Session } from "../../mqtt/session/mod.ts";
 import type { AccessQuestion, Principal } from "../../security/authentication/mod.ts";
 import { visitInSteps } from "./client-scans.ts";
 import { lastConnectionOf } from "./clients.ts";
@@ -50,8 +50,8 @@ export async function findCutOffs(shard: OperationShard, { text }: { readonly te
       const filter = localName(node.filter);
       const addressed = streams && (consumers?.resolveAddress(streams, tenant, filter) ?? null);
       // The client needs no right to a subscription that the broker has made, unless it names a stream or queue.
-      const name = filterText({ filter, shareName: group?.shareName ?? null });
-      const isExempt = addressed === null && (isAssigned || origins.get(name) === "login");
+      const target = { filter, shareName: group?.shareName ?? null };
+      const isExempt = addressed === null && isMadeByBroker({ target, isAssigned }, origins);
       const questions = questionsOf(filter, addressed).filter(({ action }) => !isExempt || action !== "subscribe");
       if (isReservation(filter) || !questions.some(isLost) || ++total > itemsMax) continue;
       items.push({ clientId, ...(tenant === undefined ? {} : { tenant }), userName: identity.userName, filter });

@@ -11,7 +11,14 @@ import {
 } from "../../../foundation/protocol/mod.ts";
 import type { Decision } from "../../../security/authentication/mod.ts";
 import { decodeLastConnection, lostFilterOf, lostUser } from "../../../storage/store/mod.ts";
-import { accessLossOf, type DeniedFilter, isReservation, originsOf, type Session } from "../../session/mod.ts";
+import {
+  accessLossOf,
+  type DeniedFilter,
+  isMadeByBroker,
+  isReservation,
+  originsOf,
+  type Session,
+} from "../../session/mod.ts";
 import { ConnectRefused } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import { unsubscribe } from "../subscribe/handle-unsubscribe.ts";
@@ -64,9 +71,7 @@ function* findWithdrawn(
   if (needsConsent(connection) && (isForeign(session, connection) || hasInherited(session))) return nothingDenied;
   const origins = originsOf(session);
   // A denied subscription of unknown origin stays if the `afterConnect` hooks make it again.
-  const own = requestsOf(session).filter(
-    ({ target, isAssigned }) => !isAssigned && origins.get(filterText(target)) !== "login",
-  );
+  const own = requestsOf(session).filter((request) => !isMadeByBroker(request, origins));
   const withdrawn: DeniedFilter[] = [];
   let hasWaited = false;
   let isOutage = false;

@@ -11,7 +11,7 @@ import {
 import type { Decision, Permissions } from "../../../security/authentication/mod.ts";
 import { lostFilterOf } from "../../../storage/store/mod.ts";
 import { isReservation } from "../groups/reservation.ts";
-import { originsOf, type WithOrigins } from "../subscription-origins.ts";
+import { isMadeByBroker, originsOf, type WithOrigins } from "../subscription-origins.ts";
 import type { LossCause, LossTable } from "./losses.ts";
 
 type FormerRights = Pick<Permissions, "maySubscribe">;
@@ -126,11 +126,10 @@ export class RefusedSubscriptions {
       const kind = address.exec(filter)?.[1];
       const isWorker = kind === "queue" || (kind === "stream" && group !== null);
       const target = { filter, shareName: group?.shareName ?? null };
-      const origin = origins.get(filterText(target));
       // An offline session is sent nothing until its resume has examined the subscriptions of unknown origin.
-      const isOfBroker = isAssigned || origin === "login" || (origin === "unknown" && session.writer === null);
+      const isUnexamined = session.writer === null && origins.get(filterText(target)) === "unknown";
       // The rules do not apply to a subscription that the broker has made, unless it names a stream or queue.
-      if (kind === undefined && isOfBroker) continue;
+      if (kind === undefined && (isUnexamined || isMadeByBroker({ target, isAssigned }, origins))) continue;
       if (isReservation(filter) || node.filter === lostFilterOf(clientId)) continue;
       const apply = (decision: Decision | undefined): void => {
         if (decision === undefined || decision.allowed || decision.isTemporary === true) return;
