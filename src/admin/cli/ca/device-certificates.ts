@@ -264,7 +264,7 @@ async function plan(
     return plans;
   } catch (error) {
     if (error instanceof InvalidRequestError) throw usage(error.message);
-    // The broker is stopped, has not joined its cluster yet, or is of an earlier release.
+    // The broker is stopped, or has not joined its cluster yet.
     const { configuredSources, fileChanges, sourcesBeside } = await import("../users/local-register.ts");
     const sources = configuredSources(dataDir) ?? sourcesBeside(join(dataDir, managedFolder, "passwords"));
     return fileChanges.planCertificates({ sources, users, renews });

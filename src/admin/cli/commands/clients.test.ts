@@ -118,7 +118,7 @@ describe("commands that ask a running broker", () => {
       { ...well, name: "mqtt-2", state: "gone", isReachable: false, version: null },
       { ...well, name: "mqtt-3", state: "running", isReachable: false, clockAheadSeconds: -7 },
     ];
-    const answer = { node: "mqtt-1", unreadyMessage: null, leader: null, nodes, drift: [], refused: [] };
+    const answer = { node: "mqtt-1", unreadyMessage: null, leader: null, etcd: null, nodes, drift: [], refused: [] };
     await using server = await startHttpServer(() => ({ body: JSON.stringify(answer) }));
     const { output } = await run(process.execPath, [akasaMain, "cluster", "--url", server.url, "--key", "k"]).finished;
     assert.deepEqual(output.split("\n").slice(8), [

@@ -63,7 +63,6 @@ export async function joinCluster(member: string, options: JoinOptions): Promise
   const request = { secret: token.secret, attempt: await target.begin(), node, replaces, isWitness, publicKey };
   const call = (step: JoinStep): Promise<Buffer> => callMember(member, token, step, request);
   const offer = JSON.parse((await call("certificate")).toString()) as JoinOffer;
-  // The first three nodes are storage nodes in any cluster that survives a failure.
   const { authorities, runsEtcd } = offer;
   if (runsEtcd) {
     const { peer } = memberOf({ tls: clusterTlsOf(dataDirectory) }, offer.member);

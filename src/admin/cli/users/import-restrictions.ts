@@ -24,7 +24,6 @@ import type { ExportRest } from "./emqx-users.ts";
 interface Rules {
   readonly first: readonly string[];
   readonly last: readonly string[];
-  /** True if the rules of EMQX allow all other topics. */
 }
 
 type RuleChange =
