@@ -89,7 +89,6 @@ test("after a cancelled handoff, the CONNACK of a new session still waits for th
     assert.deepEqual(last.words(), []);
   }
   await cluster.replace();
-  while (cluster.journals[0]?.committed !== cluster.journals[0]?.pending) await cluster.pass();
-  await cluster.pass();
+  await cluster.settled();
   assert.deepEqual(last.words(), ["connack present"]);
 });
