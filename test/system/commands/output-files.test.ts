@@ -1,6 +1,6 @@
 // Commands write files themselves, and print JSON in ASCII, so that no shell can garble a name.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CommandFolder } from "../kit/command-folder.ts";
 import { MqttJs } from "../kit/mqttjs-client.ts";
@@ -27,4 +27,12 @@ scenario("names outside ASCII survive the files and the JSON that commands write
   }
   await folder.akasa("export", "akasa-data", "--output", "akasa.ndjson");
   assert.match(read("akasa.ndjson"), /t\\u00fcr/);
+});
+
+scenario("an export of a mistyped data directory keeps the earlier export", async () => {
+  using folder = new CommandFolder();
+  const file = join(folder.path, "akasa.ndjson");
+  writeFileSync(file, "earlier\n");
+  assert.notEqual((await folder.attempt("export", "akasa-dta", "--output", "akasa.ndjson")).exitCode, 0);
+  assert.equal(readFileSync(file, "utf8"), "earlier\n");
 });

@@ -40,7 +40,6 @@ export function addExport(program: Command): void {
 }
 
 async function writeExport(folder: string, options: OutputOptions): Promise<void> {
-  await using output = await openOutput(options, "private");
   using progress = new Progress("lines exported");
   const missing: MissingMessages[] = [];
   const reports: ExportReports = {
@@ -48,8 +47,11 @@ async function writeExport(folder: string, options: OutputOptions): Promise<void
     onLost: (_, entry) => void missing.push(entry),
     onInterrupted: reportInterrupted,
   };
-  let text = "";
-  for await (const line of linesOf(folder, reports)) {
+  await using lines = linesOf(folder, reports);
+  // The header comes first, so that a directory that cannot be exported leaves an earlier export intact.
+  let text = `${(await lines.next()).value}\n`;
+  await using output = await openOutput(options, "private");
+  for await (const line of lines) {
     text += `${line}\n`;
     if (text.length < writtenCharacters) continue;
     await output.write(text);
