@@ -82,6 +82,7 @@ export const costlyFiles: readonly string[] = [
   "test/delivery/exceptions.test.ts",
   "test/delivery/fixed-histories.test.ts",
   "test/delivery/fixed-races.test.ts",
+  "test/delivery/leftover-backlog.test.ts",
   "test/fuzz/authentication/fuzz.test.ts",
   "test/fuzz/codec/fuzz.test.ts",
   "test/fuzz/listener/fuzz.test.ts",

@@ -103,6 +103,13 @@ export const historyOf: Record<Exception, History> = {
     [...subscriber("a", "$share/other/job/0"), subscribe("a", "$share/other/job/1"), settle, ...leave("a")],
     [...repeat(2, publish("job/0"), publish("job/1")), settle, connect("a")],
   ),
+  jobJoinsLeftover: history(
+    { shards: 2 },
+    [...subscriber("a", pool, { shard: 0 }), ...leave("a"), ...repeat(40, publish("job/0")), settle],
+    [connect("a", { ...slow, shard: 1 }), settle, ...leave("a"), connect("b", { shard: 1 })],
+    [{ do: "publish", client: "b", topic: "job/0", qos: 1 }, settle, connect("p", { shard: 0 }), publish("job/0")],
+    settle,
+  ),
   jobCrossesJoin: history(
     { shards: 2 },
     [...subscriber("a", pool), ...leave("a"), publish("job/0", { qos: 2 })],

@@ -35,6 +35,7 @@ export const guaranteeOf = {
   jobChangesMember: "A member gives jobs back",
   jobWaitsAtOtherMember: "A member on another shard cannot take a job",
   jobsWaitApart: "An offline worker's groups have other members",
+  jobJoinsLeftover: "Older jobs of an offline worker have remained on another shard",
   jobCrossesJoin: "A worker joins while a job is crossing shards",
   jobIsBound: "A hash or sticky strategy chooses among several members",
   jobPassesLargeJob: "A job above a member's Maximum Packet Size loses its place",
@@ -90,6 +91,7 @@ const ofJobOrder: PassingExceptions = [
   ["jobChangesMember", jobChangesMember],
   ["jobWaitsAtOtherMember", jobWaitsAtOtherMember],
   ["jobsWaitApart", jobsWaitApart],
+  ["jobJoinsLeftover", jobJoinsLeftover],
   ["jobCrossesJoin", jobCrossesJoin],
   ["jobIsBound", jobIsBound],
   ["jobPassesLargeJob", jobPassesLargeJob],
@@ -322,6 +324,24 @@ function jobsWaitApart(passing: Passing): boolean {
   const returns = session.connections.some(({ acceptedAt }) => acceptedAt > wait.from && acceptedAt < early.at);
   const members = [early, late].flatMap(({ group }) => broker.membersOf(group));
   return returns && members.some(({ session: owner, possible }) => owner !== session && overlaps(possible, wait));
+}
+
+/** The newer job was appended to a backlog that had remained on a shard without members, and is drained first. */
+function jobJoinsLeftover({ broker, session, early, late }: Passing): boolean {
+  const { trace } = broker;
+  const isSameShard = early.message.connection.options.shard === late.message.connection.options.shard;
+  if (trace.shardsMax === 1 || (early.group === late.group && isSameShard)) return false;
+  const { sentAt } = early.message;
+  if (!session.connections.some(({ acceptedAt }) => acceptedAt > sentAt && acceptedAt < early.at)) return false;
+  const waiting = [...trace.deliveries.filter(({ group }) => group === early.group), ...trace.drops];
+  const waitsSince = Math.min(...waiting.flatMap(({ message, at }) => (at > sentAt ? (message?.sentAt ?? []) : [])));
+  const own = trace.connections.filter(({ options }) => options.client === session.client);
+  const moves = own.filter(({ options }, index) => index > 0 && own[index - 1]?.options.shard !== options.shard);
+  const others = broker.membersOf(early.group).filter((member) => member.session !== session);
+  return [
+    ...moves.map(({ openedAt }) => ({ from: openedAt, to: trace.settledAfter(openedAt) })),
+    ...others.map(({ certain, possible }) => ({ from: certain.to, to: possible.to })),
+  ].some(({ from, to }) => from < late.message.sentAt && to > waitsSince && waitsSince < late.message.sentAt);
 }
 
 /** The older job is still on its way to the backlog of offline members when the worker joins on another shard. */

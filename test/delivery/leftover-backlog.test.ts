@@ -1,6 +1,6 @@
 // An offline worker's backlog can remain on another shard than its session; see "Leftover backlogs" in
-// docs/internals/delivery.md. The first tests reproduce a known fault. The other tests check the order that a fix has
-// to keep, which the model does not check while a worker reconnects.
+// docs/internals/delivery.md. The tests check each publisher's order, which the model does not check while a worker
+// reconnects.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { violationsOf } from "./check-history.ts";
@@ -66,11 +66,10 @@ function isInPublisherOrder({ deliveries }: Trace): boolean {
 }
 
 for (const [name, leftover] of Object.entries({ "a short visit": shortVisit, "a member's end": endedMember(1) })) {
-  test(`known fault: after ${name}, the jobs of two publishers swap`, async () => {
+  test(`after ${name}, only the jobs of different publishers swap`, async () => {
     const steps = [leftover, settle, job("session"), settle, job("other"), settle, worker("session")];
     for await (const trace of tracesOf(10, () => steps)) {
-      const rules = violationsOf(trace).map(({ rule }) => rule);
-      assert.deepEqual(rules, ["job-order"], "if the fault is fixed, expect no violation, and update delivery.md");
+      assert.deepEqual(violationsOf(trace), [], trace.log.join("; "));
       assert.ok(isInPublisherOrder(trace), trace.log.join("; "));
     }
   });
