@@ -266,3 +266,21 @@ it("after a failover, the queue of a flow whose file is missing takes messages u
   assert.deepEqual(flows.read(), []);
   await flows.stop();
 });
+
+it("the backlog of a flow that has stopped with its shard is not listed as orphaned", async () => {
+  const directory = temporaryFolder("flows-stopped");
+  writeFileSync(join(directory, "readings.yaml"), `from: [a]\npaused: true\nto: { topic: '"b"' }\n`);
+  await using broker = new MemoryBroker();
+  const flows = new Flows({
+    directory,
+    openClient: (given) => broker.shard.openLocalClient(given),
+    publish: (messages) => Promise.resolve(messages.length),
+    sessions: broker.shard.sessions.local,
+    wallTimeOf: (moment) => moment,
+    clock: new ManualClock(),
+    logger: silentLogger,
+  });
+  await broker.actions.publish({ topic: "a", payload: "x", qos: 1 });
+  await flows.stop();
+  assert.deepEqual(flows.read(), []);
+});

@@ -516,6 +516,8 @@ export class Flows {
     const definition = this.#flows.definitionOf(name);
     if (definition !== null) return { kind: "active" };
     if (this.#dependencies.share?.isElsewhere(name) === true) return { kind: "active" };
+    // During shutdown the flows are closed, but not deleted.
+    if (this.#stopping && this.#folder.flows.some((flow) => flow.name === name)) return { kind: "active" };
     const problem = this.#problems.get(name);
     if (problem !== undefined) return { kind: "invalid", problem };
     const reason = this.#directory === null ? "flows_dir is not set" : `${name}.yaml is not in the flows directory`;
@@ -533,7 +535,6 @@ export class Flows {
   }
 
   #updateInactive(): void {
-    // During shutdown the flows are closed, but not deleted.
     if (!this.#stopping) this.#inactive.update();
   }
 
