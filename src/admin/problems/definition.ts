@@ -19,6 +19,8 @@ export interface Finding {
   readonly warning?: string | undefined;
   /** Makes the finding a counter, which is a problem until a minute after it last grew. */
   readonly total?: number;
+  /** Makes the finding a problem only after it has lasted for this long. */
+  readonly graceSeconds?: number;
   /** The entry in the table of losses. */
   readonly loss?: Pick<Loss, "id" | "count" | "firstAt">;
 }

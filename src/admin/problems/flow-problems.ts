@@ -1,19 +1,22 @@
 import type { FlowStatus } from "../../server/broker/mod.ts";
-import { type ProblemDefinition, type ProblemRows, when } from "./definition.ts";
+import { type Finding, type ProblemDefinition, type ProblemRows, when } from "./definition.ts";
 
 /** /health warns of a retrying flow once its oldest message is older than this. */
 const retrySecondsMax = 60;
 /** A running flow is slow beyond this age. Batching alone can delay a message by a minute. */
 const delaySecondsMax = 120;
+/** Every rename and every change of nodes moves a queue, so only a longer move is a problem. */
+const moveSecondsMax = 60;
 
 function flowsWhere(
   applies: (flow: FlowStatus) => boolean,
   warningOf: (flow: FlowStatus) => string | null,
+  more: Pick<Finding, "graceSeconds"> = {},
 ): ProblemDefinition["find"] {
   return ({ flows }) =>
     flows.filter(applies).map((flow) => {
       const text = warningOf(flow);
-      return { subject: flow.name, warning: text === null ? undefined : `flow ${flow.name}: ${text}` };
+      return { subject: flow.name, warning: text === null ? undefined : `flow ${flow.name}: ${text}`, ...more };
     });
 }
 
@@ -184,6 +187,7 @@ export const flowProblems: ProblemRows<Name> = {
     find: flowsWhere(
       ({ state }) => state === "moving",
       (flow) => `not writing during a queue move; ${contents(flow)}`,
+      { graceSeconds: moveSecondsMax },
     ),
   },
 };

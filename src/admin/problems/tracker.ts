@@ -40,6 +40,8 @@ export class ProblemTracker {
   /** The last values of the counters. They are 0 when the broker starts. */
   #totals = new Map<string, number>();
   #entries = new Map<string, Entry>();
+  /** When each finding with a grace period was first detected. */
+  #firstDetections = new Map<string, number>();
   #warnings: readonly string[] = [];
   #recent: readonly EndedProblem[] = [];
 
@@ -63,25 +65,31 @@ export class ProblemTracker {
    * @param time milliseconds since the Unix epoch
    */
   record(time: number, findings: readonly NamedFinding[]): (CurrentProblem | EndedProblem)[] {
-    const [entries, totals] = [this.#entries, this.#totals];
+    const [entries, totals, firstDetections] = [this.#entries, this.#totals, this.#firstDetections];
     this.#entries = new Map();
     this.#totals = new Map();
+    this.#firstDetections = new Map();
     const warnings = new Set<string>();
     for (const finding of findings) {
-      const { kind, subject = "", tenant, about, total, warning, loss } = finding;
+      const { kind, subject = "", tenant, about, total, warning, loss, graceSeconds } = finding;
       const key = problemKeyOf({ ...finding, subject });
       const last = entries.get(key);
+      const since = firstDetections.get(key) ?? time;
+      if (graceSeconds !== undefined) {
+        this.#firstDetections.set(key, since);
+        if (time - since < graceSeconds * 1000) continue;
+      }
       const lasts = last !== undefined && (total === undefined || Math.abs(time - last.lastAt) < quietMilliseconds);
       const problem: CurrentProblem = {
-        ...(lasts ? last.problem : { kind, ...(tenant !== undefined && { tenant }), since: time }),
+        ...(lasts ? last.problem : { kind, ...(tenant !== undefined && { tenant }), since }),
         subject,
         ...(finding.key !== undefined && { key: finding.key }),
         ...(about && { about }),
       };
       if (loss !== undefined) {
-        const since = lasts ? problem.since : Math.floor(loss.firstAt);
+        const firstAt = lasts ? problem.since : Math.floor(loss.firstAt);
         const facts = loss.count > 0 && { count: loss.count };
-        this.#entries.set(key, { problem: { ...problem, ...facts, since }, lastAt: time });
+        this.#entries.set(key, { problem: { ...problem, ...facts, since: firstAt }, lastAt: time });
       } else if (total === undefined) this.#entries.set(key, { problem, lastAt: time });
       else {
         this.#totals.set(key, total);

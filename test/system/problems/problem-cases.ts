@@ -477,7 +477,6 @@ const injectedStatistics: ProblemCase = async (site, see) => {
     ["clientsAwaitMemory", { shards: [{ ...shard, waitingReaders: 1 }] }],
     ["eventLoopLate", { shards: [{ ...shard, loopDelayMax: 101 }] }],
     ["flowSlow", { flows: [{ ...flow, state: "running", oldestSeconds: 121 }] }],
-    ["flowMoving", { flows: [{ ...flow, state: "moving" }] }],
     ["acmeSyncFailed", { certificates: { acme, files: [] } }],
     ["certificateRenewalFailed", { certificates: { acme: null, files: [], isRenewalFailing: true } }],
     [
@@ -497,6 +496,10 @@ const injectedStatistics: ProblemCase = async (site, see) => {
     site.injected = { stats: change };
     await see(name);
   }
+  site.injected = { stats: { flows: [{ ...flow, state: "moving" }] } };
+  await site.request("GET", "/status");
+  site.skipMinutes(1);
+  await see("flowMoving");
   site.injected = {};
   site.skipMinutes(2);
 };
