@@ -15,3 +15,4 @@ export {
   readControlKey,
 } from "./control-channel.ts";
 export { hasRunningBroker, serveJoiningStatus, serveLocalCommands } from "./local-commands.ts";
+export { watchRenames } from "./watch-renames.ts";

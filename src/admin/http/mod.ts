@@ -13,6 +13,7 @@ export {
 } from "./admin.ts";
 export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";
 export { completeRenames, type RenameDependencies } from "./definitions/flow-rename.ts";
+export type { pendingRenamesId } from "./definitions/pending-renames.ts";
 export { apiReference } from "./document/api-reference.ts";
 export { listAccounts } from "./files/account-changes.ts";
 export type { ApiSchemas } from "./api-types.ts";

@@ -3,17 +3,8 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
-import {
-  AkasaError,
-  LogFeed,
-  type Logger,
-  packageVersion,
-  repeat,
-  systemClock,
-  type Timer,
-  within,
-} from "../../../foundation/base/mod.ts";
-import type { Admin, ConfigControl, RenameDependencies } from "../../http/mod.ts";
+import { AkasaError, LogFeed, type Logger, packageVersion, systemClock, within } from "../../../foundation/base/mod.ts";
+import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../../server/broker/mod.ts";
 import {
   acmeFilesOf,
@@ -25,7 +16,6 @@ import {
   isPackagedFile,
   type LoadedConfig,
   parseListenerAddress,
-  pendingRenamesPathOf,
   securityWarnings,
   usesClusterCa,
 } from "../../../foundation/config/mod.ts";
@@ -42,6 +32,7 @@ import {
   serveLocalCommands,
   serveSignals,
   ServiceManager,
+  watchRenames,
 } from "../../daemon/mod.ts";
 import { BrokerReader } from "../../problems/mod.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -162,7 +153,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
     logger.info("akasa dashboard prints a login link");
   await logAuthenticationStatus(loaded, options, logger);
   const telemetry = await startTelemetry(loaded, started, logger);
-  const renames = await watchRenames(config, { broker, control: reload, logger });
+  const renames = watchRenames(config, { broker, control: reload, logger }, systemClock);
   serveSignals(signals, { broker, config: reload, logger, onReloaded: logLoginLink });
   const manager = serviceManager(broker, logger);
   await manager?.ready();
@@ -383,14 +374,4 @@ async function logAuthenticationStatus({ config }: LoadedConfig, options: StartO
   } else if (options.config === undefined) {
     logger.info("no configuration file; listening on loopback without authentication");
   }
-}
-
-/** Completes interrupted flow renames. A cluster node keeps polling, because it also takes over from failed nodes. */
-async function watchRenames({ flows_dir }: Config, dependencies: RenameDependencies): Promise<Timer | null> {
-  const isCluster = dependencies.broker.cluster !== null;
-  if (flows_dir === null || !(isCluster || existsSync(pendingRenamesPathOf(flows_dir)))) return null;
-  const { completeRenames } = await import("../../http/mod.ts");
-  const complete = (): void => void completeRenames(dependencies);
-  complete();
-  return isCluster ? repeat(systemClock, () => 2000, complete) : null;
 }

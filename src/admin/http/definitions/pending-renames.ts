@@ -24,6 +24,9 @@ export interface PendingRename extends Rename {
   readonly claim: string;
 }
 
+/** The ID of a cluster's record. */
+export const pendingRenamesId = "flow-renames";
+
 /** The renames of a broker or a cluster. Each method throws if the record is unavailable or damaged. */
 export class PendingRenames {
   readonly #shared: SharedText;
@@ -35,7 +38,7 @@ export class PendingRenames {
   };
 
   constructor({ clusterFiles }: Broker, directory: string) {
-    this.#shared = clusterFiles?.sharedText("flow-renames") ?? fileText(pendingRenamesPathOf(directory));
+    this.#shared = clusterFiles?.sharedText(pendingRenamesId) ?? fileText(pendingRenamesPathOf(directory));
     this.#isCluster = Boolean(clusterFiles);
   }
 
