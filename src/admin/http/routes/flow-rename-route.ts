@@ -53,7 +53,11 @@ async function rename(
   });
 }
 
-async function obstacleOf(files: RenameDependencies, flow: string, { text }: DefinitionFile): Promise<string | null> {
+async function obstacleOf(
+  files: RenameDependencies,
+  flow: string,
+  { document, text }: DefinitionFile,
+): Promise<string | null> {
   const { foreignFlowProblem, planFlow, renameProblem } = await flowLayer();
   // The other nodes accept no new flow with a module.
   const refusal = files.broker.clusterFiles ? foreignFlowProblem(Buffer.from(text), null) : null;
@@ -61,6 +65,13 @@ async function obstacleOf(files: RenameDependencies, flow: string, { text }: Def
   // The record of the rename would copy the secret to etcd.
   const secret = files.broker.clusterFiles ? literalSecretIn(Buffer.from(text)) : null;
   if (secret !== null) return `${secret} looks like a secret: ${secretAdvice}`;
+  // Each node must be able to load this node's file under the new name, and to take over the rename.
+  const documents = new Set([document, `settings/files.${document}`]);
+  const drift = files.broker.cluster?.drift?.find((each) => documents.has(each.document));
+  if (drift !== undefined) {
+    const advice = "resolve the drift, or rename the file by hand on each node";
+    return `its file or its schema has configuration drift on ${drift.node}; ${advice}`;
+  }
   try {
     return renameProblem(planFlow(policyOf(files).directory, flow, text));
   } catch (error) {
