@@ -47,7 +47,7 @@ test("a Clean Start that a later connection supersedes is not accepted without i
   ]);
 });
 
-test("a superseded connection is not told of a session that does not exist", async () => {
+test("a superseded connection gets no Session Present for a session that does not exist", async () => {
   await checkSchedules({ shards: 2, durable: true, settings: {}, schedule: 868012438, broadcastAbove: 1 }, [
     connect("p", { shard: 1 }),
     { do: "crashShard" },
