@@ -105,7 +105,10 @@ function refuseConnect(
 ): void {
   const { reasonCode, clientReason, message, kind } = refusal;
   if (connection.isOver) return;
-  connection.context.statistics.connectionsRefused++;
+  const { statistics } = connection.context;
+  // The client has its newer connection, so the operator has no problem to solve.
+  if (kind === "superseded") statistics.takeovers++;
+  else statistics.connectionsRefused++;
   reportRefused(connection, reasonCode, message);
   const isAnswered = kind === "final" || connection.context.settings.reportsTemporaryRefusals;
   const properties: Properties = connection.version === 5 ? { reasonString: clientReason } : noProperties;

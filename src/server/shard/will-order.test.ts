@@ -148,6 +148,20 @@ test("a connection that loses a race is not accepted, and its will does not repl
   assert.deepEqual(payloads(watcher ?? assert.fail()), ["online"]);
 });
 
+test("a connection that loses a race counts as taken over, and not as refused", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  link(cluster, "hold", 0, [1]);
+  const loser = connect(cluster, 0, persistent);
+  await elapse(cluster, 100);
+  connect(cluster, 1, persistent);
+  await elapse(cluster, 0);
+  link(cluster, "release", 0, [1]);
+  await elapse(cluster, 500);
+  const { takeovers, connectionsRefused } = cluster.shards[0]?.statistics ?? assert.fail();
+  assert.deepEqual([loser.words(), takeovers, connectionsRefused], [[], 1, 0]);
+});
+
 test("a will that deletes the retained message does not delete the new status", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);
