@@ -134,6 +134,11 @@ export class Scene implements Disposable {
     await Promise.all(readers.map((reader) => this.#expect(reader, subject, messages)));
   }
 
+  /** Like {@link expect}, for a reader that may wait for its turn for as long as its fleet makes progress. */
+  expectInTurn(reader: Reader, subject: string, messages: readonly Message[], fleet: readonly Reader[]): Promise<void> {
+    return this.#expect(reader, subject, messages, fleet);
+  }
+
   /** Records how many of these expired or denied messages have arrived so far. */
   forbid(readers: readonly Reader[], subject: string, messages: readonly Message[]): void {
     for (const { name, arrivals } of readers)
@@ -184,11 +189,16 @@ export class Scene implements Disposable {
     for (const client of [...this.#devices, ...this.#programs]) client.die();
   }
 
-  async #expect(reader: Reader, subject: string, messages: readonly Message[]): Promise<void> {
+  async #expect(
+    reader: Reader,
+    subject: string,
+    messages: readonly Message[],
+    fleet: readonly Reader[] = [reader],
+  ): Promise<void> {
     const { name, arrivals, subscribing } = reader;
     let missing = messages;
     const isComplete = (): boolean => (missing = missing.filter(({ id }) => !arrivals.has(id))).length === 0;
-    await settle(isComplete, () => arrivals.size + reader.parts);
+    await settle(isComplete, () => fleet.reduce((sum, each) => sum + each.arrivals.size + each.parts, 0));
     const label = `${name}: ${subject}`;
     const positions = new Map<string, number>();
     let [reordered, delay] = [0, 0];

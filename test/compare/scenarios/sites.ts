@@ -72,7 +72,12 @@ async function publishAll(publisher: Device, topics: readonly string[], options:
   return messages;
 }
 
-async function returnTo(scene: Scene, site: Site, device: Device, queued: readonly Message[]): Promise<void> {
+async function returnTo(
+  scene: Scene,
+  site: Site,
+  device: Device,
+  { queued, fleet }: { readonly queued: readonly Message[]; readonly fleet: readonly Device[] },
+): Promise<void> {
   const wanted = fromNow(queued);
   device.bytesPerSecond = site.bytesPerSecond;
   const connected = device.reconnect();
@@ -80,7 +85,9 @@ async function returnTo(scene: Scene, site: Site, device: Device, queued: readon
   await connected;
   if (site.acknowledges === "in batches") void device.acknowledgeEvery(2);
   if (site.acknowledges === "late") await sleep(lateSeconds);
-  await scene.expect([device], "backlog", wanted);
+  // In a container, the fleet's messages may not fit into memory together. The wait still counts as delay.
+  if (site.memoryMebibytes === null) await scene.expect([device], "backlog", wanted);
+  else await scene.expectInTurn(device, "backlog", wanted, fleet);
 }
 
 async function play(scene: Scene, site: Site): Promise<void> {
@@ -109,8 +116,8 @@ async function play(scene: Scene, site: Site): Promise<void> {
   const state = await office.publishAcked("state", 1, { retain: true, properties });
 
   const returns = fleet.map((device, index) => {
-    const own = updates.filter((_, at) => topicOf(at) === topicOf(index));
-    return returnTo(scene, site, device, own);
+    const queued = updates.filter((_, at) => topicOf(at) === topicOf(index));
+    return returnTo(scene, site, device, { queued, fleet });
   });
   const promptClients = async (): Promise<void> => {
     await sleep(3);
