@@ -9,7 +9,10 @@ import { windowsClientIdOf } from "./stored-windows.ts";
 const steps = [{ time: { from: "payload", unit: "s" } }, { window: { seconds: 60 } }] as const;
 
 /** Closes two windows, removes the flow's file, and lets two days pass. */
-async function orphan(setup: WindowedFlow, { isRenamed = false } = {}): Promise<InactiveQueues> {
+async function orphan(
+  setup: WindowedFlow,
+  { isRenamed = false, seconds: waited = 2 * 86_400 } = {},
+): Promise<InactiveQueues> {
   const { shard, clock } = setup.broker;
   await setup.send([1, 61]);
   await setup.wait(70);
@@ -24,7 +27,7 @@ async function orphan(setup: WindowedFlow, { isRenamed = false } = {}): Promise<
     onMoved() {},
     logger: silentLogger,
   });
-  for (const seconds of [1, 2 * 86_400, 1]) {
+  for (const seconds of [1, waited, 1]) {
     queues.update();
     await setup.broker.advance(seconds);
   }
@@ -60,3 +63,16 @@ it("the queue of a stuck rename is reported as orphaned", async () => {
   await using setup = new WindowedFlow(steps);
   assert.equal((await orphan(setup, { isRenamed: true })).read([])[0]?.state, "orphaned");
 });
+
+it("the queue of a rename is reported as moving for two minutes", async () => {
+  await using setup = new WindowedFlow(steps);
+  assert.equal((await orphan(setup, { isRenamed: true, seconds: 110 })).read([])[0]?.state, "moving");
+});
+
+for (const isRenamed of [true, false]) {
+  it(`windows with a length are ${isRenamed ? "kept for a stuck rename" : "deleted without a rename"}`, async () => {
+    await using setup = new WindowedFlow([{ window: { length: 5 } }]);
+    await orphan(setup, { isRenamed });
+    assert.equal(setup.broker.shard.sessions.local.has(windowsClientIdOf("pumps")), isRenamed);
+  });
+}

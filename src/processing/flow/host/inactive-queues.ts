@@ -66,7 +66,7 @@ interface Inactive {
   spentAt: number | null;
 }
 
-/** How long a flow without a backlog keeps its positions and its windows with `length`, which a rename moves. */
+/** How long a flow without a backlog keeps its positions and windows with `length`, unless it is being renamed. */
 const spentMilliseconds = 60_000;
 
 /** How long a closed queue waits for a rename to move it. After that, the rename is stuck and the queue is orphaned. */
@@ -309,7 +309,7 @@ export class InactiveQueues {
 
   /** Unsubscribes an orphaned queue, which would otherwise fill up and refuse publishers. */
   #orphan(name: string, inactive: Inactive, reason: string): void {
-    const { sessions, openClient, logger } = this.#dependencies;
+    const { sessions, openClient, isRenamed, logger } = this.#dependencies;
     const session = sessions.get(`$flow/${name}`);
     inactive.almostFull = false;
     const kept = session === undefined ? [] : cursorFiltersOf(session);
@@ -328,7 +328,7 @@ export class InactiveQueues {
     const { open = 0, closed = 0 } = inactive.windows?.counts ?? {};
     const [streamLag, now] = [this.#lagOf(inactive), this.#dependencies.clock.now()];
     if ((session?.load ?? 0) + open + closed + streamLag === 0) inactive.spentAt ??= now;
-    if (now - (inactive.spentAt ?? now) >= spentMilliseconds) this.#dropState(name);
+    if (now - (inactive.spentAt ?? now) >= spentMilliseconds && !isRenamed(name)) this.#dropState(name);
     if (inactive.isLogged || this.#awaitsRename(name)) return;
     inactive.isLogged = true;
     const counts = { ...this.countsOf(name), windows: open + closed, ...(streamLag > 0 && { streamLag }) };
