@@ -6,6 +6,25 @@ import { podman, provideContainers, tryPodman } from "./podman.ts";
 
 const minutes = 60_000;
 
+/**
+ * In a container with cgroup v1, systemd can miss the end of any process that outlives a service's main process, such
+ * as the broker's exit watchdog. The stop then times out. With this generator, the stop polls the cgroup instead.
+ */
+const pollingStop = `
+[ -d /sys/fs/cgroup/systemd ] || exit 0
+cat > /usr/local/bin/await-empty-cgroup <<'END'
+#!/bin/sh
+processes=/sys/fs/cgroup/systemd$(sed -n 's/.*:name=systemd://p' /proc/self/cgroup)/cgroup.procs
+while { read -r _ && read -r _; } < "$processes"; do sleep 0.05; done
+END
+mkdir -p /etc/systemd/system-generators
+cat > /etc/systemd/system-generators/polling-stop <<'END'
+#!/bin/sh
+mkdir "$1/akasa.service.d"
+printf '[Service]\\nExecStopPost=/usr/local/bin/await-empty-cgroup\\n' > "$1/akasa.service.d/polling-stop.conf"
+END
+chmod +x /usr/local/bin/await-empty-cgroup /etc/systemd/system-generators/polling-stop`;
+
 /** A Debian with systemd, in a container without a network. */
 export class System implements Disposable {
   readonly #id: string;
@@ -30,6 +49,7 @@ export class System implements Disposable {
     provideContainers(image);
     const system = new System(podman("run", "--detach", "--systemd=always", "--network=none", image, "/sbin/init"));
     system.#waitForBoot();
+    system.run("sh", "-ec", pollingStop);
     return system;
   }
 
