@@ -400,3 +400,22 @@ test("a will follows the will of an earlier connection that waits on another sha
     connect("c", { ...clean, shard: 1 }),
   ]);
 });
+
+const sessionEnds = { "an expiry of 0": [clean, {}], "a Clean Start": [{}, { cleanStart: true }] } as const;
+
+for (const [name, [first, second]] of Object.entries(sessionEnds)) {
+  test(`after ${name}, a publisher that misses its CONNACK resends nothing of its old session`, async () => {
+    // Shrunk from seed 365826315 of the variant `plain`.
+    await checkSchedules({ shards: 1, durable: true, settings: {}, schedule: 365_826_500 }, [
+      connect("a", { expirySeconds: 2, window: 5 }),
+      connect("b", first),
+      { do: "subscribe", client: "a", filter: "t/+", qos: 2 },
+      settle,
+      { do: "publish", client: "b", topic: "t/0", qos: 2 },
+      connect("b", second),
+      run(3),
+      run(8),
+      { do: "crash" },
+    ]);
+  });
+}

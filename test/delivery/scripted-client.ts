@@ -51,6 +51,8 @@ export class ScriptedClient {
     this.#trace = trace;
     this.#peer = peer;
     this.#session = previous === undefined ? newSession() : previous.#session;
+    // [MQTT-3.1.2-4] The client cannot rely on Session Present, because it may miss the CONNACK of its new session.
+    if (cleanStart || (previous !== undefined && endsItsSession(previous.connection))) this.#session.sent.clear();
     const openedAt = trace.record(`${clientId} > connect`);
     const slow = options.slow === true ? [{ from: openedAt, to: Infinity }] : [];
     const pending = { acceptedAt: Infinity, sessionPresent: false, leftAt: Infinity, end: null };
@@ -263,6 +265,11 @@ export class ScriptedClient {
     this.#unacknowledged.push(delivery);
     if (this.state === "connected" && connection.slow.at(-1)?.to !== Infinity) this.#acknowledge(1);
   }
+}
+
+/** True if the connection has begun a session that ends with it (MQTT 5.0 section 3.1.2.11.2). */
+function endsItsSession({ options, acceptedAt, sessionPresent }: Connection): boolean {
+  return options.expirySeconds === 0 && acceptedAt < Infinity && !sessionPresent;
 }
 
 function newSession(): SessionState {
